@@ -164,6 +164,7 @@ export const LONGEST: readonly string[] = inTest(
   'system/one-holder/pause',
   'system/one-holder/no-rival',
   'interop/clients/scenarios',
+  'interop/clients/service-scenarios',
   'interop/redis',
 );
 

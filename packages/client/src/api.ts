@@ -68,7 +68,39 @@ export type Write =
   | { readonly put: string; readonly value: string | Uint8Array }
   | { readonly delete: string };
 
-/** A lock, a permit of a semaphore, or a leadership. It is renewed until it ends. */
+export interface WriteOptions extends CancelOptions {
+  /** Write only if the key's `Entry` still has this revision. 0: only if the key does not exist. */
+  readonly ifRevision?: number | undefined;
+}
+
+export interface Entry {
+  readonly key: string;
+  readonly value: Buffer;
+  /** The revision of the key's last write. */
+  readonly revision: number;
+}
+
+export interface ConfigOptions<T> extends CancelOptions {
+  /** The value until the keys have been read. With it, `config` does not wait for the cluster. */
+  readonly initial?: T;
+}
+
+/** Each list is sorted, and has a name once for each hold. */
+export interface Status {
+  /** A member with a quorum has answered, and no attempt has failed since. */
+  readonly connected: boolean;
+  /** The locks and semaphores that this client holds. */
+  readonly holding: readonly string[];
+  /** The elections that this client leads. */
+  readonly leading: readonly string[];
+  /** Holds that have ended, while their work still runs or the program has not released them. */
+  readonly overdue: readonly string[];
+}
+
+/**
+ * A lock, a permit of a semaphore, or a leadership. It is renewed until it ends. The end of
+ * `await using` releases it, and throws a `LockLostError` if it had not lasted.
+ */
 export interface Hold extends AsyncDisposable {
   /** The first of `names`. */
   readonly name: string;
@@ -108,7 +140,7 @@ export interface Leader {
 export interface Config<T> extends AsyncDisposable, AsyncIterable<T> {
   /** The last value that parsed. */
   readonly value: T;
-  /** The revision at which `value` was read. */
+  /** The revision at which `value` was read, or 0 for the initial value. */
   readonly revision: number;
   /** False while changes cannot arrive, so that `value` may be outdated. */
   readonly connected: boolean;
@@ -161,11 +193,24 @@ export interface Client extends AsyncDisposable {
   config<T>(
     prefix: string,
     parse: (keys: Map<string, Buffer>) => T,
-    options?: CancelOptions,
+    options?: ConfigOptions<T>,
   ): Promise<Config<T>>;
   /** A linearizable read of one key. Returns null if the key does not exist. */
   get(key: string, options?: CancelOptions): Promise<Buffer | null>;
-  /** Cancels all waits, gives the holders `grace` to finish, and disconnects. */
+  /** Like `get`, with the key's revision. */
+  entry(key: string, options?: CancelOptions): Promise<Entry | null>;
+  /** A linearizable read of the keys that begin with `prefix`, in the order of their bytes. */
+  list(prefix: string, options?: CancelOptions): Promise<Entry[]>;
+  /** Returns the key's new revision. Throws a `ConflictError` if `ifRevision` does not match. */
+  put(key: string, value: string | Uint8Array, options?: WriteOptions): Promise<number>;
+  /** Returns whether the key existed. Throws a `ConflictError` if `ifRevision` does not match. */
+  delete(key: string, options?: WriteOptions): Promise<boolean>;
+  /** Answers from memory. From the first call on, an idle client probes its member every second. */
+  status(): Status;
+  /**
+   * Cancels all waits, gives the holders `grace` to finish, and disconnects. A hold that the
+   * program has not released by then is left to expire.
+   */
   close(): Promise<void>;
 }
 

@@ -2,30 +2,27 @@ import type {
   CancelOptions,
   Client,
   Config,
+  ConfigOptions,
   ConnectOptions,
+  Entry,
   Hold,
   HoldOptions,
   Leader,
   Leadership,
   LeadOptions,
   LockOptions,
+  Status,
+  WriteOptions,
 } from './api.ts';
 import { checkFlag, checkMs, checkName, checkOptions } from './arguments.ts';
 import { clock } from './async/clock.ts';
 import { Limiter } from './async/limiter.ts';
 import { type Signal, Trigger } from './async/trigger.ts';
-import { onAbort } from './async/wait.ts';
+import { onAbort, waitFor } from './async/wait.ts';
 import { Connection, type Dial } from './connection/connection.ts';
 import { ClientClosedError, LockBusyError } from './errors.ts';
-import { prefixRange } from './etcd.ts';
-import {
-  type Claim,
-  electionClaim,
-  leadClaim,
-  lockClaim,
-  queueOf,
-  semaphoreClaim,
-} from './queue/claim.ts';
+import { prefixRange, type TxnResponse } from './etcd.ts';
+import { type Claim, electionClaim, leadClaim, lockClaim, semaphoreClaim } from './queue/claim.ts';
 import { Contender } from './queue/contender.ts';
 import type { Context } from './queue/context.ts';
 import { LeasePool } from './queue/lease-pool.ts';
@@ -36,11 +33,14 @@ import {
   LeaderHold,
   leaderOf,
   readLeaderKey,
+  readQueue,
   requestStepDown,
 } from './recipes/election.ts';
 import { KeyHold } from './recipes/hold.ts';
 import type { Kind } from './recipes/hold-states.ts';
+import { bytesOf, type Change, keyOf, readEntries, write } from './recipes/keys.ts';
 import { lead } from './recipes/lead.ts';
+import { keepProbing, statusOf } from './recipes/status.ts';
 import { readSnapshot } from './streams/key-cache.ts';
 import { Renewals } from './streams/renewals.ts';
 import { Watches } from './streams/watches.ts';
@@ -68,42 +68,47 @@ export function connect(options: ConnectOptions = {}): Promise<Client> {
   return connectThrough(undefined, options);
 }
 
+/** Only checks the options, so a program can start while the cluster is down. It connects on use. */
+export function createClient(options: ConnectOptions = {}): Client {
+  return new EtcdClient(new Connection(options), options);
+}
+
 export async function connectThrough(
   dial: Dial | undefined,
   options: ConnectOptions,
 ): Promise<Client> {
   const connection = new Connection(options, dial);
-  const workKind = checkFlag('signalOnStop', options.signalOnStop ?? false) ? 'term' : 'work';
-  const graceMs = checkMs('grace', options.grace ?? 5000, 0);
+  const client = new EtcdClient(connection, options);
   try {
-    await connection.probe();
-    await connection.learnOffer();
+    await connection.establish();
   } catch (error) {
     connection.close();
     throw error;
   }
-  return new EtcdClient(connection, graceMs, workKind);
+  return client;
 }
 
 class EtcdClient implements Client {
   readonly #context: QueueContext;
   readonly #workKind: Kind;
-  /** Cancels the reads. They end last, because work that is finishing may need them. */
+  /** Cancels reads and writes of keys. They end last, because work that is finishing may need them. */
   readonly #reads: Context['closers'] = new Set();
   #isClosed = false;
+  #probing: Promise<void> | undefined;
   #closing: Promise<void> | undefined;
 
-  constructor(connection: Connection, graceMs: number, workKind: Kind) {
+  constructor(connection: Connection, { grace, signalOnStop }: ConnectOptions) {
     const context: Context = {
       connection,
       renewals: new Renewals(connection),
       watches: new Watches(connection),
       joins: new Limiter(JOINS_MAX),
-      graceMs,
+      graceMs: checkMs('grace', grace ?? 5000, 0),
       closers: new Set(),
+      unreleased: new Set(),
     };
     this.#context = { ...context, leases: new LeasePool(context), places: new Map() };
-    this.#workKind = workKind;
+    this.#workKind = checkFlag('signalOnStop', signalOnStop ?? false) ? 'term' : 'work';
   }
 
   async lock(name: string, options: LockOptions = {}): Promise<KeyHold> {
@@ -156,7 +161,12 @@ class EtcdClient implements Client {
     const [options, work] = optionsAndWork(rest);
     const claim = leadClaim(name, options);
     if (this.#isClosed) throw new ClientClosedError();
-    return lead(() => this.#hold(LeaderHold, claim, options, 'term'), work, options.signal);
+    const { signal } = options;
+    const campaign = async (pauseMs: number): Promise<LeaderHold> => {
+      if (pauseMs > 0) await this.#request({ signal }, (cancelled) => waitFor(pauseMs, cancelled));
+      return this.#hold(LeaderHold, claim, options, 'term');
+    };
+    return lead(name, campaign, work, signal);
   }
 
   leader(name: string, options: CancelOptions = {}): Promise<Leader | null> {
@@ -167,7 +177,7 @@ class EtcdClient implements Client {
 
   async *leaders(name: string, options: CancelOptions = {}): AsyncGenerator<Leader | null> {
     const first = await this.#request(options, (signal) =>
-      readSnapshot(this.#context.connection, queueOf(name), signal),
+      readQueue(this.#context, name, signal),
     ).catch((error) => {
       if (!options?.signal?.aborted && !this.#isClosed) throw error;
     });
@@ -178,24 +188,53 @@ class EtcdClient implements Client {
     return this.#request(options, (signal) => requestStepDown(this.#context, name, signal));
   }
 
-  config<T>(
+  async config<T>(
     prefix: string,
     parse: (keys: Map<string, Buffer>) => T,
-    options: CancelOptions = {},
+    options: ConfigOptions<T> = {},
   ): Promise<Config<T>> {
-    return this.#request(options, async (signal) => {
+    checkOptions(options, ['signal', 'initial']);
+    if (typeof parse !== 'function') throw new TypeError('parse must be a function');
+    return this.#request({ signal: options.signal }, async (signal) => {
       const range = prefixRange(checkName('prefix', prefix));
-      const first = await readSnapshot(this.#context.connection, range, signal);
+      const first = await ('initial' in options
+        ? { initial: options.initial }
+        : readSnapshot(this.#context.connection, range, signal));
       signal.throwIfAborted();
       return new WatchedConfig(this.#context, prefix, parse, first);
     });
   }
 
-  get(key: string, options: CancelOptions = {}): Promise<Buffer | null> {
+  async get(key: string, options: CancelOptions = {}): Promise<Buffer | null> {
+    return (await this.entry(key, options))?.value ?? null;
+  }
+
+  entry(key: string, options: CancelOptions = {}): Promise<Entry | null> {
     return this.#read(options, async (signal) => {
-      const range = { key: Buffer.from(checkName('key', key)) };
-      return (await readSnapshot(this.#context.connection, range, signal)).kvs[0]?.value ?? null;
+      const [found] = await readEntries(this.#context.connection, { key: keyOf(key) }, signal);
+      return found ?? null;
     });
+  }
+
+  list(prefix: string, options: CancelOptions = {}): Promise<Entry[]> {
+    return this.#read(options, (signal) =>
+      readEntries(this.#context.connection, prefixRange(checkName('prefix', prefix)), signal),
+    );
+  }
+
+  async put(key: string, value: string | Uint8Array, options: WriteOptions = {}): Promise<number> {
+    const reply = await this.#write({ put: { key: keyOf(key), value: bytesOf(value) } }, options);
+    return reply.header.revision;
+  }
+
+  async delete(key: string, options: WriteOptions = {}): Promise<boolean> {
+    const reply = await this.#write({ delete: { key: keyOf(key) } }, options);
+    return reply.responses[0]!.delete!.deleted > 0;
+  }
+
+  status(): Status {
+    this.#probing ??= keepProbing(this.#context.connection);
+    return statusOf(this.#context);
   }
 
   close(): Promise<void> {
@@ -209,7 +248,7 @@ class EtcdClient implements Client {
   }
 
   async #close(): Promise<void> {
-    const { closers, watches, connection, leases } = this.#context;
+    const { closers, watches, renewals, connection, leases } = this.#context;
     leases.close();
     // The deletion of a key and the revocation of a lease add further closers.
     while (closers.size > 0) {
@@ -219,6 +258,7 @@ class EtcdClient implements Client {
     }
     const reads = [...this.#reads].map((cancel) => cancel());
     watches.stop();
+    renewals.stop();
     connection.close();
     await Promise.allSettled(reads);
   }
@@ -235,6 +275,8 @@ class EtcdClient implements Client {
       const report = new Report(claim.names, claim.kind);
       let place: Place | undefined;
       try {
+        const { connection } = this.#context;
+        if (!connection.isEstablished) await connection.establish(cancelled);
         while (!place)
           place = await new Contender(this.#context, claim, cancelled, giveUpAt).acquire();
         cancelled.throwIfAborted();
@@ -246,6 +288,13 @@ class EtcdClient implements Client {
       report.granted(place.token);
       return new Class(this.#context, place, kind, report);
     });
+  }
+
+  #write(change: Change, options: WriteOptions): Promise<TxnResponse> {
+    checkOptions(options, ['signal', 'ifRevision']);
+    return this.#read({ signal: options.signal }, (signal) =>
+      write(this.#context.connection, change, options.ifRevision, signal),
+    );
   }
 
   #request<T>(options: CancelOptions, task: Task<T>): Promise<T> {

@@ -55,16 +55,16 @@ export class UnreachableError extends ClientError {
   }
 }
 
-/** A commit was sent and not answered. */
+/** A `commit`, `put` or `delete` was sent and not answered. */
 export class UnknownOutcomeError extends ClientError {
   override readonly name = 'UnknownOutcomeError';
   readonly code = 'UNKNOWN_OUTCOME';
 
   constructor(failure: string) {
     super(
-      `The commit was not answered (${failure}). It may have been applied, ` +
-        'or may be applied until the hold is released. ' +
-        'To learn the outcome, read the keys after the hold has ended.',
+      `The write was not answered (${failure}). It may have been applied, or may be later. ` +
+        'Repeat a put or a delete with ifRevision. ' +
+        "To learn a commit's outcome, read the keys after the hold has ended.",
     );
   }
 }
@@ -73,6 +73,19 @@ export class UnknownOutcomeError extends ClientError {
 export class RefusedError extends ClientError {
   override readonly name = 'RefusedError';
   readonly code = 'REFUSED';
+}
+
+/** The key did not have the revision that a write expected. Nothing was written. */
+export class ConflictError extends ClientError {
+  override readonly name = 'ConflictError';
+  readonly code = 'CONFLICT';
+  readonly key: string;
+
+  constructor(key: string, revision: number) {
+    const what = revision === 0 ? 'already exists' : `is not at revision ${revision}`;
+    super(`${JSON.stringify(key)} ${what}. Read its entry again, and repeat the write.`);
+    this.key = key;
+  }
 }
 
 export class ClientClosedError extends ClientError {

@@ -1,7 +1,7 @@
 // The part of the etcd v3 protocol that the client uses. Field numbers are those of the wire.
 import protobuf from 'protobufjs';
 
-const { root } = protobuf.parse(`
+const SCHEMA = `
   syntax = "proto3";
   message Header { int64 revision = 3; }
   message KeyValue {
@@ -17,12 +17,12 @@ const { root } = protobuf.parse(`
     bytes key = 1; bytes value = 2; int64 lease = 3; bool ignore_value = 5; bool ignore_lease = 6;
   }
   message Delete { bytes key = 1; bool prev_kv = 3; }
-  message DeleteResponse { repeated KeyValue prev_kvs = 3; }
+  message DeleteResponse { int64 deleted = 2; repeated KeyValue prev_kvs = 3; }
   message Operation { oneof kind { RangeRequest range = 1; Put put = 2; Delete delete = 3; } }
   message Result { RangeResponse range = 1; DeleteResponse delete = 3; }
   message Compare {
     int32 target = 2; bytes key = 3; bytes range_end = 64;
-    oneof operand { int64 version = 4; int64 create_revision = 5; }
+    oneof operand { int64 version = 4; int64 create_revision = 5; int64 mod_revision = 6; }
   }
   message TxnRequest {
     repeated Compare compare = 1; repeated Operation success = 2; repeated Operation failure = 3;
@@ -53,7 +53,9 @@ const { root } = protobuf.parse(`
   message MembersRequest { bool linearizable = 1; }
   message LoginRequest { string name = 1; string password = 2; }
   message LoginResponse { string token = 2; }
-`);
+`;
+// The program may share this copy of protobufjs, and may have changed its defaults.
+const { root } = protobuf.parse(SCHEMA, { keepCase: false });
 
 export interface KeyRange {
   readonly key: Buffer;
@@ -105,7 +107,11 @@ export type Operation =
   | { delete: { key: Buffer; prevKv?: boolean } };
 
 /** Always a comparison for equality. */
-type Compare = KeyRange & { target: number } & ({ version: number } | { createRevision: number });
+type Compare = KeyRange & { target: number } & (
+    | { version: number }
+    | { createRevision: number }
+    | { modRevision: number }
+  );
 
 export interface TxnRequest {
   readonly compare?: readonly Compare[];
@@ -117,7 +123,7 @@ export interface TxnResponse extends Response {
   readonly succeeded: boolean;
   readonly responses: readonly {
     readonly range: RangeResponse | null;
-    readonly delete: { readonly prevKvs: readonly KeyValue[] } | null;
+    readonly delete: { readonly deleted: number; readonly prevKvs: readonly KeyValue[] } | null;
   }[];
 }
 
@@ -227,11 +233,16 @@ export const NEWEST_FIRST = { sortTarget: 2, sortOrder: 2 } as const;
 export const FILTER_PUTS = 0;
 
 export const LEASE_NOT_FOUND = 'etcdserver: requested lease not found';
+export const NO_SPACE = 'etcdserver: mvcc: database space exceeded';
 export const LEASE_EXISTS = 'etcdserver: lease already exists';
 
 /** Revision 0 means that no key exists in the range. */
 export function createdAt(range: KeyRange, createRevision: number): Compare {
   return { target: 1, createRevision, ...range };
+}
+
+export function modifiedAt(key: Buffer, modRevision: number): Compare {
+  return { key, target: 2, modRevision };
 }
 
 export const hasVersion = (key: Buffer, version: number): Compare => ({ key, target: 0, version });

@@ -3,21 +3,26 @@ export type {
   CancelOptions,
   Client,
   Config,
+  ConfigOptions,
   ConnectOptions,
   Diagnostics,
+  Entry,
   Hold,
   HoldOptions,
   Leader,
   Leadership,
   LeadOptions,
   LockOptions,
+  Status,
   TlsOptions,
   Write,
+  WriteOptions,
 } from './api.ts';
-export { connect } from './client.ts';
+export { connect, createClient } from './client.ts';
 export {
   ClientClosedError,
   ClientError,
+  ConflictError,
   LockBusyError,
   LockLostError,
   type LossReason,

@@ -92,5 +92,5 @@ it('does not wait for ever for a release, or for work', async () => {
   const { signal } = await client.lock('kept', LONG);
   const stuck = client.withLock('stuck', { ttl: 3000 }, () => client.close());
   await expect(stuck).rejects.toMatchObject({ code: 'LOCK_LOST' });
-  expect([signal.aborted, await member.queue('kept')]).toEqual([true, []]);
+  expect([signal.aborted, await member.queue('kept')]).toMatchObject([true, [{ version: 1 }]]);
 });

@@ -197,7 +197,7 @@ it('renews many holds on one stream', async () => {
     .toBe(true);
   expect(holds.filter(({ signal }) => signal.aborted)).toHaveLength(0);
   expect(streams).toHaveBeenCalledTimes(1);
-  await client.close();
+  await Promise.all(holds.map((hold) => hold.release()));
   const range = { key: b('many-'), rangeEnd: b('many.'), countOnly: true };
   expect(await member.server.call(KV.range, range)).toMatchObject({ count: 0 });
 }, 600_000);

@@ -197,7 +197,8 @@ it('close cancels waits, and releases only after the work has stopped', async ()
   expect(await working).toMatchObject({ code: 'LOCK_LOST', reason: 'closed' });
   expect(await waiting).toBeInstanceOf(ClientClosedError);
   expect(plain.signal.aborted).toBe(true);
-  expect([await member.queue('closing'), await member.queue('closing-plain')]).toEqual([[], []]);
+  expect(await member.queue('closing')).toEqual([]);
+  expect(await member.queue('closing-plain')).toMatchObject([{ createRevision: plain.token }]);
   await expect(client.get('x')).rejects.toThrow(ClientClosedError);
 });
 

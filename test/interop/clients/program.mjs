@@ -3,14 +3,21 @@ import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
 import { createInterface } from 'node:readline';
-import { connect } from '@lockstep/client';
 
-const [clients, calls, configs] = [new Map(), new Map(), new Map()];
+const { connect, createClient } = await import(process.env.CLIENT ?? '@lockstep/client');
 
-async function outcomeOf(action) {
+const [clients, calls, configs, followers] = [new Map(), new Map(), new Map(), new Map()];
+let logs = '';
+process.removeAllListeners('warning').on('warning', (warning) => {
+  if (warning.code === 'LOCKSTEP_CAMPAIGN') logs += `${warning.message}\n`;
+  else console.error(warning);
+});
+
+const outcomeOf = (action) => resultOf(() => action().then(() => 'ok'));
+
+async function resultOf(action) {
   try {
-    await action();
-    return 'ok';
+    return await action();
   } catch (error) {
     if (error instanceof TypeError || error instanceof RangeError) return 'invalid';
     return error.name === 'AbortError' ? 'cancelled' : `${error.name} ${error.reason ?? ''}`.trim();
@@ -27,34 +34,61 @@ function flagsOf(hold) {
   }
 }
 
-async function run(client, how, name, { owner, ...options }, work) {
+async function run(client, how, name, { owner, permits, ...options }, work) {
+  if (how === 'semaphore') return client.withSemaphore(name, permits, options, work);
+  if (how === 'locks') return client.withLocks(name, options, work);
   if (how === 'lock') return client.withLock(name, { ...options, owner }, work);
   if (how === 'lead') return client.lead(name, { ...options, value: owner }, work);
   const hold = await client.tryLock(name, options);
   if (hold === null) throw { name: 'LockBusyError' };
-  await work(hold)
-    .then(() => hold.assertHeld())
-    .finally(() => hold.release());
+  await work(hold).finally(() => hold[Symbol.asyncDispose]());
 }
+
+async function runJobs(client, name, { ttl, margin }, call, outer) {
+  const finished = new AbortController();
+  const stop = AbortSignal.any([outer.signal, finished.signal]);
+  call.finish = () => finished.abort();
+  async function job(hold) {
+    call.jobs += 1;
+    if (!stop.aborted) await Promise.race([stop, hold.signal].map((one) => once(one, 'abort')));
+  }
+  while (!stop.aborted) {
+    await client.withLock(name, { ttl, margin }, job).catch((error) => {
+      if (error.code !== 'LOCK_LOST') throw error;
+    });
+  }
+  call.ended += 1;
+}
+
+const entryOf = (entry) => entry && { ...entry, value: `${entry.value}` };
 
 function parse(keys) {
   const text = [...keys].map(([key, value]) => `${key}=${Buffer.from(value)}`).sort();
   if (text.join().includes('=bad')) throw new SyntaxError();
+  if (text.join().includes('=fatal')) throw undefined;
   return text.join();
 }
 
 const commands = {
-  connect: (id, { tls: files, ...options }) =>
+  connect: (id, { tls: files, lazy, ...options }) =>
     outcomeOf(async () => {
       const contents = Object.entries(files ?? {}).map(([key, file]) => [key, readFileSync(file)]);
-      clients.set(id, await connect({ ...options, tls: files && Object.fromEntries(contents) }));
+      const all = { ...options, tls: files && Object.fromEntries(contents) };
+      clients.set(id, lazy ? createClient(all) : await connect(all));
     }),
   close: (id) => clients.get(id)?.close(),
-  begin(id, client, how, name, options) {
-    const call = { holds: [], outcome: 'pending', caller: new AbortController() };
+  begin(id, client, how, name, { jobs, ...options }) {
+    const call = {
+      holds: [],
+      jobs: 0,
+      ended: 0,
+      outcome: 'pending',
+      caller: new AbortController(),
+    };
     calls.set(id, call);
     async function work(hold) {
       call.holds.push(hold);
+      if (jobs) return runJobs(clients.get(client), jobs, options, call, hold);
       const ending = await new Promise((finish) => Object.assign(call, { finish }));
       if (ending === 'throw') throw new SyntaxError();
     }
@@ -64,9 +98,9 @@ const commands = {
     );
   },
   seen(id) {
-    const { holds, outcome } = calls.get(id);
+    const { holds, outcome, jobs, ended } = calls.get(id);
     const flags = holds.slice(-1).map(flagsOf).join();
-    return { tokens: holds.map(({ token }) => token), flags, outcome };
+    return { tokens: holds.map(({ token }) => token), flags, outcome, jobs, ended };
   },
   finish: (id, how) => calls.get(id).finish?.(how),
   cancel: (id) => calls.get(id).caller.abort(),
@@ -75,10 +109,28 @@ const commands = {
     return outcomeOf(() => hold.commit([{ put, value }, { delete: remove }]));
   },
   get: async (client, key) => (await clients.get(client).get(key))?.toString(),
+  put: (client, key, value, revision) =>
+    resultOf(() => clients.get(client).put(key, value, { ifRevision: revision ?? undefined })),
+  delete: (client, key, revision) =>
+    resultOf(() => clients.get(client).delete(key, { ifRevision: revision ?? undefined })),
+  entry: async (client, key) => entryOf(await clients.get(client).entry(key)),
+  list: async (client, prefix) => (await clients.get(client).list(prefix)).map(entryOf),
+  status: (client) => clients.get(client).status(),
+  telemetry: () => ({ logs }),
+  follow(id, client, name) {
+    followers.set(id, []);
+    void (async () => {
+      for await (const leader of clients.get(client).leaders(name)) followers.get(id).push(leader);
+    })();
+  },
+  followed: (id) => followers.get(id),
   leader: (client, name) => clients.get(client).leader(name),
   stepDown: (client, name) => clients.get(client).requestStepDown(name),
-  watch: (id, client, prefix) =>
-    outcomeOf(async () => configs.set(id, await clients.get(client).config(prefix, parse))),
+  watch: (id, client, prefix, initial) =>
+    outcomeOf(async () => {
+      const options = initial === null ? {} : { initial };
+      configs.set(id, await clients.get(client).config(prefix, parse, options));
+    }),
   watched(id) {
     const { value, connected, error } = configs.get(id);
     return { value, connected, failed: Boolean(error) };

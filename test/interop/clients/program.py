@@ -1,7 +1,9 @@
 """Runs the commands of programs.ts, with the interface that its argument names."""
 
 import asyncio
+import io
 import json
+import logging
 import signal
 import ssl
 import subprocess
@@ -12,21 +14,33 @@ from contextlib import suppress
 import lockstep
 
 IS_ASYNC = sys.argv[1] == "asyncio"
-clients, calls, configs = {}, {}, {}
+clients, calls, configs, followers = {}, {}, {}, {}
+logging.getLogger("lockstep").addHandler(logging.StreamHandler(logs := io.StringIO()))
 
 
 def in_seconds(options):
-    return {name: ms / 1000 if isinstance(ms, int) else ms for name, ms in options.items()}
+    durations = {"ttl", "margin", "wait", "timeout", "grace"}
+    return {name: value / 1000 if name in durations else value for name, value in options.items()}
 
 
-async def outcome_of(call):
+async def result_of(call):
     try:
-        await call
+        return await call
+    except asyncio.CancelledError:
+        return "cancelled"
     except (TypeError, ValueError):
         return "invalid"
     except Exception as error:
         return f"{type(error).__name__} {getattr(error, 'reason', '')}".strip()
-    return "ok"
+
+
+async def outcome_of(call):
+    return result if isinstance(result := await result_of(call), str) else "ok"
+
+
+def lock_of(client, how, name, times):
+    kinds = {"locks": client.locks, "semaphore": client.semaphore}
+    return kinds.get(how, client.lock)(name, **times)
 
 
 async def run(method, *args, **options):
@@ -38,6 +52,7 @@ async def run(method, *args, **options):
 class Call:
     def __init__(self, client, how, name, times):
         self.holds, self.endings, self.loop = [], asyncio.Queue(), asyncio.get_running_loop()
+        self.inner, self.jobs, self.ended = times.pop("jobs", None), 0, 0
         if how == "lead":
             times["value"] = times.pop("owner", None)
         args = client, how, name, in_seconds(times)
@@ -46,26 +61,54 @@ class Call:
 
     async def work(self, hold):
         self.holds.append(hold)
-        try:
-            ending = await self.endings.get()
-        except asyncio.CancelledError:  # The scenario decides when the work stops.
-            ending = await self.endings.get()
+        ending = None
+        while not ending:
+            with suppress(asyncio.CancelledError):  # The scenario decides when the work stops.
+                ending = await self.endings.get()
         if ending == "throw":
             raise SyntaxError
 
+    async def jobs_in_task(self, lock, outer):
+        self.holds.append(outer)
+        try:
+            while self.endings.empty():
+                with suppress(lockstep.LockLostError):
+                    async with lock:
+                        self.jobs += 1
+                        with suppress(asyncio.CancelledError):  # A job that cleans up and returns.
+                            self.endings.put_nowait(await self.endings.get())
+        finally:
+            self.ended += 1
+
+    def jobs_in_thread(self, lock, outer):
+        self.holds.append(outer)
+        while self.endings.empty() and not outer.signal:
+            with suppress(lockstep.LockLostError), lock as hold:
+                self.jobs += 1
+                while self.endings.empty() and not (outer.signal or hold.signal.wait(0.01)):
+                    pass
+        self.ended += 1
+
     async def in_task(self, client, how, name, times):
+        async def work(hold):
+            if self.inner:
+                return await self.jobs_in_task(client.lock(self.inner, ttl=times["ttl"]), hold)
+            await self.work(hold)
+
         if how == "lead":
-            return await client.lead(name, self.work, **times)
+            return await client.lead(name, work, **times)
         if how == "try":
             if not (hold := await (lock := client.lock(name, **times)).acquire(blocking=False)):
                 raise lockstep.LockBusyError
             await self.work(hold)
             return await lock.release()
-        async with client.lock(name, **times) as hold:
-            await self.work(hold)
+        async with lock_of(client, how, name, times) as hold:
+            await work(hold)
 
     def in_thread(self, client, how, name, times):
         def work(hold):
+            if self.inner:
+                return self.jobs_in_thread(client.lock(self.inner, ttl=times["ttl"]), hold)
             asyncio.run_coroutine_threadsafe(self.work(hold), self.loop).result()
 
         if how == "lead":
@@ -75,7 +118,7 @@ class Call:
                 raise lockstep.LockBusyError
             work(hold)
             return lock.release()
-        with client.lock(name, **times) as hold:
+        with lock_of(client, how, name, times) as hold:
             work(hold)
 
 
@@ -84,11 +127,12 @@ async def connect(id, options):
         options["tls"] = ssl.create_default_context(cafile=files["ca"])
         options["tls"].load_cert_chain(files["cert"], files["key"])
 
-    async def enter():
+    async def enter(is_lazy):
         clients[id] = one = (lockstep.aio if IS_ASYNC else lockstep).connect(**in_seconds(options))
-        await run(one.__aenter__ if IS_ASYNC else one.__enter__)
+        if not is_lazy:
+            await run(one.__aenter__ if IS_ASYNC else one.__enter__)
 
-    return await outcome_of(enter())
+    return await outcome_of(enter(options.pop("lazy", False)))
 
 
 async def close(id):
@@ -111,11 +155,17 @@ async def seen(id):
         "tokens": [hold.token for hold in call.holds],
         "flags": " ".join(flags),
         "outcome": call.task.result() if call.task.done() else "pending",
+        "jobs": call.jobs,
+        "ended": call.ended,
     }
 
 
 async def finish(id, how):
     calls[id].endings.put_nowait(how)
+
+
+async def cancel(id):
+    calls[id].task.cancel()
 
 
 async def commit(id, key, value, remove):
@@ -127,6 +177,49 @@ async def get(client, key):
     return value and value.decode()
 
 
+async def put(client, key, value, revision):
+    return await result_of(run(clients[client].put, key, value, if_revision=revision))
+
+
+async def delete(client, key, revision):
+    return await result_of(run(clients[client].delete, key, if_revision=revision))
+
+
+def fields_of(entry):
+    return entry and entry._asdict() | {"value": entry.value.decode()}
+
+
+async def entry(client, key):
+    return fields_of(await run(clients[client].entry, key))
+
+
+async def list(client, prefix):
+    return [fields_of(each) for each in await run(clients[client].list, prefix)]
+
+
+async def status(client):
+    return clients[client].status()._asdict()
+
+
+async def telemetry():
+    return {"logs": logs.getvalue()}
+
+
+async def follow(id, client, name):
+    async def collect(leaders):
+        if not IS_ASYNC:
+            return await asyncio.to_thread(found.extend, leaders)
+        async for leader in leaders:
+            found.append(leader)
+
+    found = []
+    followers[id] = found, asyncio.create_task(collect(clients[client].leaders(name)))
+
+
+async def followed(id):
+    return [leader and leader._asdict() for leader in followers[id][0]]
+
+
 async def leader(client, name):
     found = await run(clients[client].leader, name)
     return found and {"value": found.value, "token": found.token}
@@ -135,12 +228,15 @@ async def leader(client, name):
 def parse(keys):
     if b"bad" in keys.values():
         raise SyntaxError
+    if b"fatal" in keys.values():
+        sys.exit(1)
     return ",".join(f"{key}={value.decode()}" for key, value in keys.items())
 
 
-async def watch(id, client, prefix):
+async def watch(id, client, prefix, initial):
     async def start():
-        configs[id] = await run(clients[client].config, prefix, parse)
+        options = {} if initial is None else {"initial": initial}
+        configs[id] = await run(clients[client].config, prefix, parse, **options)
 
     return await outcome_of(start())
 

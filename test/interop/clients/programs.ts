@@ -27,6 +27,7 @@ export interface Language {
 
 const here = (path: string): string => join(import.meta.dirname, path);
 const python = (style: string) => [...pythonWithClient(), '-Wdefault', here('program.py'), style];
+export const NODE: string[] = [process.execPath, here('program.mjs')];
 const GO = join(TOOLS, 'go-scenarios');
 const JAVA_CLASSES = join(TOOLS, 'lockstep-java-scenarios');
 const JAVA = java(
@@ -41,9 +42,9 @@ const language = (name: string, file: string, command: string[], has: Feature[])
   testsWithFile(file) ? [{ language: name, command, has }] : [];
 
 export const LANGUAGES: readonly Language[] = [
-  ...language('Node.js', process.execPath, [process.execPath, here('program.mjs')], IN_NODE),
+  ...language('Node.js', process.execPath, NODE, IN_NODE),
   ...language('Python with threads', PYTHON, python('threads'), []),
-  ...language('Python with asyncio', PYTHON, python('asyncio'), []),
+  ...language('Python with asyncio', PYTHON, python('asyncio'), ['cancelled waits']),
   // It is built with the race detector, which reports on stderr.
   ...language('Go', GO, [GO], ALL),
   ...language('Java', JAVA_CLASSES, JAVA, ALL),
@@ -55,6 +56,8 @@ export const LANGUAGES: readonly Language[] = [
 /** Durations are in milliseconds, and `tls` has file names. */
 export interface Connect {
   readonly endpoints: string;
+  /** Make the client without waiting for the cluster. */
+  readonly lazy?: true;
   readonly timeout?: number;
   readonly grace?: number;
   readonly secret?: string;
@@ -63,7 +66,20 @@ export interface Connect {
   readonly tls?: { readonly ca: string; readonly cert: string; readonly key: string };
 }
 
-export type Options = Partial<Record<'ttl' | 'margin' | 'wait', number>> & { owner?: string };
+export interface Options extends Partial<Record<'ttl' | 'margin' | 'wait' | 'permits', number>> {
+  readonly owner?: string;
+  /**
+   * The work runs one job after another under this lock, and goes on after a job's loss. Work and
+   * job stop only as the language's users expect: by a signal, context, interrupt or cancellation.
+   */
+  readonly jobs?: string;
+}
+
+export interface Entry {
+  readonly key: string;
+  readonly value: string;
+  readonly revision: number;
+}
 
 /** What one call has seen. Its work lasts until `finish`. */
 export interface Seen {
@@ -72,6 +88,9 @@ export interface Seen {
   readonly flags: string;
   /** `pending`, `ok`, `invalid`, `cancelled`, or the Node.js client's error and its reason. */
   readonly outcome: string;
+  /** With the option `jobs`: how many jobs have begun, and how often the work has ended. */
+  readonly jobs?: number;
+  readonly ended?: number;
 }
 
 export interface Telemetry {
@@ -119,13 +138,26 @@ export class Program {
       close,
       /** Runs work under the lock. */
       lock: (more: Options = {}, lock = name) => this.#begin(id, 'lock', lock, more),
-      /** Takes a free lock without a block, and releases it after the work. */
+      /** Takes a free lock without a block, and disposes of it after the work. */
       try: (more: Options = {}) => this.#begin(id, 'try', name, more),
       lead: (more: Options = {}) => this.#begin(id, 'lead', name, more),
+      semaphore: (permits: number, more: Options = {}) =>
+        this.#begin(id, 'semaphore', name, { permits, ...more }),
+      locks: (names: string[], more: Options = {}) => this.#begin(id, 'locks', names, more),
+      /** These two resolve to their result, or to the outcome of their failure. */
+      put: (key: string, value: string, ifRevision: number | null = null) =>
+        this.#ask<number | string>('put', id, key, value, ifRevision),
+      delete: (key: string, ifRevision: number | null = null) =>
+        this.#ask<boolean | string>('delete', id, key, ifRevision),
+      entry: (key: string) => this.#ask<Entry | null>('entry', id, key),
+      list: (prefix: string) => this.#ask<Entry[]>('list', id, prefix),
+      status: () => this.#ask('status', id),
+      follow: () => this.#follow(id, name),
       get: (key: string) => this.#ask<string | null>('get', id, key),
       leader: () => this.#ask('leader', id, name),
       stepDown: () => this.#ask('stepDown', id, name),
-      watch: (prefix: string, expected = 'ok') => this.#watch(id, prefix, expected),
+      watch: (prefix: string, expected = 'ok', initial: string | null = null) =>
+        this.#watch(id, prefix, expected, initial),
     };
   }
 
@@ -145,7 +177,7 @@ export class Program {
     return this.#errors;
   }
 
-  #begin(client: string, how: string, name: string, options: Options) {
+  #begin(client: string, how: string, name: string | string[], options: Options) {
     const id = randomUUID();
     const seen = () => this.#ask<Seen>('seen', id);
     const reaches = (state: Partial<Seen>) => expect.poll(seen).toMatchObject(state);
@@ -172,10 +204,20 @@ export class Program {
     };
   }
 
-  /** The value is `KEY=VALUE,…` in order. It does not parse while a key has the value `bad`. */
-  async #watch(client: string, prefix: string, outcome: string) {
+  /** The result reads all leaders that the client has reported. */
+  async #follow(client: string, name: string) {
     const id = randomUUID();
-    expect(await this.#ask('watch', id, client, prefix)).toBe(outcome);
+    await this.#ask('follow', id, client, name);
+    return () => this.#ask<unknown[]>('followed', id);
+  }
+
+  /**
+   * The value is `KEY=VALUE,…` in order. It does not parse while a key has the value `bad`. For
+   * `fatal`, the parser throws the worst that its language has. For `loud`, any listeners do.
+   */
+  async #watch(client: string, prefix: string, outcome: string, initial: string | null) {
+    const id = randomUUID();
+    expect(await this.#ask('watch', id, client, prefix, initial)).toBe(outcome);
     return (state: { value?: string; connected?: boolean; failed?: boolean }) =>
       expect.poll(() => this.#ask('watched', id)).toMatchObject(state);
   }

@@ -1,4 +1,5 @@
-// One list of scenarios for all of Lockstep's clients. faults.test.ts has those that take minutes.
+// One list of scenarios for all of Lockstep's clients. It goes on in service-scenarios.test.ts, and
+// faults.test.ts has those that take minutes.
 import { execFile } from 'node:child_process';
 import { randomBytes, randomUUID } from 'node:crypto';
 import { once } from 'node:events';
@@ -6,7 +7,7 @@ import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { Credentials } from '@lockstep/listener';
-import { afterAll, afterEach, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
+import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { lockstep } from '../../../apps/lockstep/test/run-command.ts';
 import { KV, LEASE } from '../../../packages/adapter-etcd/src/wire/api.ts';
 import { b, LONG, useMember } from '../../../packages/client/test/harness.ts';
@@ -17,7 +18,8 @@ import { spawnTied } from '../../support/processes.ts';
 import { Relay } from '../../support/relay.ts';
 import { addTenant, setAuth } from '../../support/tenants.ts';
 import { pass } from '../../support/until.ts';
-import { type Connect, LANGUAGES, Program } from './programs.ts';
+import { LANGUAGES, Program } from './programs.ts';
+import { useStage } from './stage.ts';
 
 /** The signal fires 4 s after the last confirmed renewal, long before the lease ends. */
 const EARLY = { ttl: 120_000, margin: 116_000 };
@@ -53,22 +55,10 @@ beforeAll(async () => {
 afterAll(() => Promise.all([authority.remove(), withLogins?.stop()]));
 
 describe.each(LANGUAGES)('$language', ({ command, has }) => {
-  let program: Program;
-  let name = randomUUID();
-  beforeAll(() => {
-    program = new Program(command);
+  let name: string;
+  const { connect, queued, remove, other, telemetry } = useStage(command, member, (next) => {
+    name = next;
   });
-  afterEach(async () => {
-    await program.cleanUp();
-    name = randomUUID();
-  });
-  afterAll(async () => expect(await program.stop()).toBe(''));
-
-  const connect = (options: Partial<Connect> = {}, outcome = 'ok') =>
-    program.connect(name, { endpoints: member.address, ...options }, outcome);
-  const queued = (length: number) => expect.poll(() => member.queue(name)).toHaveLength(length);
-  const remove = async (at: number) => member.delete((await member.queue(name))[at]!.key);
-  const other = async (lock: string = name) => (await member.connect()).lock(lock, LONG);
 
   it('queues with another client in order of arrival, with rising tokens', async () => {
     const first = await other();
@@ -549,7 +539,7 @@ describe.each(LANGUAGES)('$language', ({ command, has }) => {
       await term.holds();
       await term.endsWith('ok');
 
-      const { logs, spans: all } = await program.telemetry();
+      const { logs, spans: all } = await telemetry();
       const spans = all.slice(all.findIndex((span) => span['lockstep.name'] === name));
       const span = (what: string, kind: string, outcome: string) => ({
         span: `lockstep.${what}`,

@@ -1,15 +1,18 @@
 """Fenced locks, leader election and configuration. `lockstep.aio` has the same for asyncio."""
 
 from . import aio
+from ._base import Status
 from ._errors import (
     ClientClosedError,
     ClientError,
+    ConflictError,
     LockBusyError,
     LockLostError,
     RefusedError,
     UnknownOutcomeError,
     UnreachableError,
 )
+from ._keys import Entry
 from ._reads import Leader
 from ._threads import Client, Config, Hold, Lock, Signal, connect
 
@@ -18,6 +21,8 @@ __all__ = [
     "ClientClosedError",
     "ClientError",
     "Config",
+    "ConflictError",
+    "Entry",
     "Hold",
     "Leader",
     "Lock",
@@ -25,6 +30,7 @@ __all__ = [
     "LockLostError",
     "RefusedError",
     "Signal",
+    "Status",
     "UnknownOutcomeError",
     "UnreachableError",
     "aio",

@@ -12,6 +12,8 @@ from ._etcd import Fields
 
 ENDPOINT = re.compile(r"(?:(https?)://)?((?:[\w-]{1,63}\b\.?)++|\[[\da-f:.]+\])(?::(\d{1,5}))?/?")
 SECONDS_MAX = 2_147_483
+# Each name takes three of the 128 operations that a transaction may have by default.
+NAMES_MAX = 40
 READER = "lockstep/shared "
 
 
@@ -29,6 +31,28 @@ def text(what: str, value: str) -> str:
     if not value or re.search("[\ud800-\udfff]", value):
         raise ValueError(f"{what} must be non-empty, well-formed text")
     return value
+
+
+def bytes_of(key: str, value: str | bytes) -> bytes:
+    if not isinstance(value, str | bytes):
+        raise TypeError(f"The value of {key!r} must be str or bytes")
+    return value.encode() if isinstance(value, str) else value
+
+
+def names_of(given: Iterable[str]) -> tuple[str, ...]:
+    if isinstance(given, str | bytes) or not isinstance(given, Iterable):
+        raise TypeError("names must be a list of strings")
+    if not 0 < len(names := tuple(dict.fromkeys(given))) <= NAMES_MAX:
+        raise ValueError(f"Give 1 to {NAMES_MAX} names, not {len(names)}")
+    return names
+
+
+def permits_of(permits: int) -> int:
+    if isinstance(permits, bool) or not isinstance(permits, int):
+        raise TypeError(f"permits must be an integer, not {permits!r}")
+    if not 0 < permits <= 10**9:
+        raise ValueError(f"permits must be from 1 to 10^9, not {permits}")
+    return permits
 
 
 def url_of(endpoint: str, has_tls: bool) -> str:
@@ -74,18 +98,24 @@ class Settings:
 class Claim:
     def __init__(
         self,
-        name: str,
+        names: Sequence[str],
         value: str | None,
         ttl: float,
         margin: float | None,
         wait: float | None,
         is_term: bool = False,
+        permits: int = 0,
     ) -> None:
-        self.is_term = is_term
-        self.name = text("name", name)
+        self.is_term, self.permits = is_term, permits
+        self.kind = "election" if is_term else "semaphore" if permits else "lock"
+        self.names = tuple([text("name", name) for name in names])
+        # For messages.
+        self.name = ",".join(names)
         self.value = f"{socket.gethostname()}:{os.getpid()}" if value is None else value
         if text("An owner or value", self.value).startswith(READER):
             raise ValueError(f"An owner or value must not begin with {READER!r}, a reader's mark")
+        if permits:
+            self.value = f"semaphore/{permits} {self.value}"
         self.ttl = seconds("ttl", ttl, 1)
         self.margin = None if margin is None else seconds("margin", margin, 0.001, ttl - 0.5)
         self.wait = inf if wait is None else seconds("wait", wait, 0, inf)
@@ -102,14 +132,15 @@ class Claim:
 
 
 def writes_of(
-    lock: str, put: Mapping[str, str | bytes] | None, delete: Iterable[str]
+    locks: Sequence[str], put: Mapping[str, str | bytes] | None, delete: Iterable[str]
 ) -> list[Fields]:
     def key_of(name: str) -> bytes:
-        if text("A key", name).startswith(f"{lock}/"):
-            raise ValueError(
-                f"Cannot write {name!r}: every key under {lock + '/'!r} is a contender for the "
-                "lock. Keep data under another prefix."
-            )
+        for lock in locks:
+            if text("A key", name).startswith(f"{lock}/"):
+                raise ValueError(
+                    f"Cannot write {name!r}: every key under {lock + '/'!r} is a contender for "
+                    "the lock. Keep data under another prefix."
+                )
         return name.encode()
 
     if not isinstance(put, Mapping | None):
@@ -118,8 +149,5 @@ def writes_of(
         raise TypeError("delete must be a list of keys")
     writes: list[Fields] = [{"delete": {"key": key_of(name)}} for name in delete]
     for name, value in (put or {}).items():
-        if not isinstance(value, str | bytes):
-            raise TypeError(f"The value of {name!r} must be str or bytes")
-        data = value.encode() if isinstance(value, str) else value
-        writes.append({"put": {"key": key_of(name), "value": data}})
+        writes.append({"put": {"key": key_of(name), "value": bytes_of(name, value)}})
     return writes

@@ -3,9 +3,8 @@
 import asyncio
 import weakref
 from collections.abc import Awaitable, Callable, Iterable, Mapping, Sequence
-from logging import ERROR
 from ssl import SSLContext
-from typing import TypeVar
+from typing import NamedTuple, TypeVar
 
 from ._arguments import Claim, Settings, writes_of
 from ._callers import Caller
@@ -14,11 +13,24 @@ from ._engine import Engines
 from ._errors import ClientClosedError, UnknownOutcomeError, UnreachableError
 from ._exit import release_before_exit
 from ._finished import others_may_run
-from ._log import log
+from ._log import cannot_campaign, log
 from ._native import Latch, Outcome
 from ._tenure import State, Tenure
 
 T = TypeVar("T")
+
+
+class Status(NamedTuple):
+    """For health checks and metrics. Each list is sorted, and has a name once for each hold."""
+
+    connected: bool
+    """A member with a quorum has answered, and no attempt has failed since."""
+    holding: list[str]
+    """The locks and semaphores that this client holds."""
+    leading: list[str]
+    """The elections that this client leads."""
+    overdue: list[str]
+    """Holds that have ended, while their work still runs or the program has not released them."""
 
 
 class BaseSignal:
@@ -35,12 +47,15 @@ class BaseSignal:
 
 class BaseHold:
     name: str
-    """The name of the lock or election."""
+    """The name of the lock or election, or the first of `names`."""
+    names: tuple[str, ...]
+    """Only `locks` holds more than one."""
     token: int
     """The fencing token. Each later holder has a higher one."""
 
     def __init__(self, client: "BaseClient", tenure: Tenure) -> None:
-        self.name, self.token = tenure.claim.name, tenure.token
+        self.names, self.token = tenure.claim.names, tenure.token
+        self.name = self.names[0]
         self._engines, self._tenure = client._engines, tenure
         tenure.hold = weakref.ref(self)
 
@@ -60,7 +75,7 @@ class BaseHold:
             except asyncio.CancelledError:
                 raise UnknownOutcomeError("the client was closed") from None
 
-        writes = writes_of(self.name, put, delete)
+        writes = writes_of(self.names, put, delete)
         self.assert_held()
         return self._engines.current().call(commit)
 
@@ -87,8 +102,21 @@ class BaseClient:
         """
         self._engines = Engines(Settings(endpoints, tls, secret, timeout, grace))
         self._tenures: set[Tenure] = set()
+        # Their keys are gone, and their work may still run.
+        self._expired: set[Tenure] = set()
         # At exit, a daemon thread may still be working under its lock.
         weakref.finalize(self, self._engines.close).atexit = False
+
+    def status(self) -> Status:
+        """Answers from memory. From the first call on, an idle client probes every second."""
+        status = Status(self._engines.current().is_connected(), [], [], [])
+        for tenure in self._tenures.copy() | self._expired.copy():
+            if tenure.is_working:
+                valid = status.leading if tenure.claim.is_term else status.holding
+                (status.overdue if tenure.check() else valid).extend(tenure.claim.names)
+        for names in status.holding, status.leading, status.overdue:
+            names.sort()
+        return status
 
     def _assert_open(self) -> None:
         if self._engines.is_closed:
@@ -104,9 +132,15 @@ class BaseClient:
         tenure.report.waiting()
         self._tenures.add(tenure)
         # The listener also keeps this client from being collected, which would close it.
-        tenure.left.listen(lambda: self._tenures.discard(tenure))
+        tenure.left.listen(lambda: self._forget(tenure))
         self._engines.current().submit(tenure)
         return tenure.decided
+
+    def _forget(self, tenure: Tenure) -> None:
+        if tenure.is_working:
+            self._expired.difference_update([e for e in self._expired.copy() if not e.is_working])
+            self._expired.add(tenure)
+        self._tenures.discard(tenure)
 
     def _disown(self, caller: Caller, has_raised: bool) -> list[Tenure]:
         """At the end of `with client`, the caller is done with what it has acquired.
@@ -143,6 +177,5 @@ def ends_lead(tenure: Tenure | None, error: Exception) -> bool:
     if tenure.token:
         return not tenure.was_stopped()
     if isinstance(error, UnreachableError):
-        name, message = tenure.claim.name, "Cannot campaign for %r, and will keep trying. %s"
-        log(ERROR, "wait", message, name, str(error), name=name, kind="election", outcome="failed")
+        cannot_campaign(log, tenure.claim.name, error)
     return not isinstance(error, UnreachableError | ClientClosedError)

@@ -17,7 +17,7 @@ from h2.settings import SettingCodes
 from ._etcd import Message, Method
 
 # gRPC's status codes.
-CANCELLED, UNKNOWN, DEADLINE_EXCEEDED, INTERNAL, UNAVAILABLE = 1, 2, 4, 13, 14
+CANCELLED, UNKNOWN, DEADLINE_EXCEEDED, UNIMPLEMENTED, INTERNAL, UNAVAILABLE = 1, 2, 4, 12, 13, 14
 NOT_PROPOSED = (": no leader", ": too many requests", "for learner")
 WINDOW_BYTES = 4 * 1024 * 1024
 MESSAGE_HEAD, FRAME_HEAD, GOAWAY = 5, 9, 7
@@ -28,7 +28,9 @@ class Failure:
 
     def __init__(self, why: str, code: int = UNAVAILABLE, is_unsent: bool | None = None) -> None:
         self.why = "".join(each if each.isprintable() else " " for each in why[:300])
-        is_unsent = why.endswith(NOT_PROPOSED) if is_unsent is None else is_unsent
+        self.code = code
+        if is_unsent is None:  # An endpoint that lacks etcd's methods is some other server.
+            is_unsent = code == UNIMPLEMENTED or why.endswith(NOT_PROPOSED)
         # Another member or a later attempt may succeed.
         self.is_transient = (
             is_unsent

@@ -5,7 +5,8 @@ from collections.abc import Callable
 from functools import partial
 from inspect import iscoroutinefunction
 from logging import WARNING
-from typing import Generic, NamedTuple, TypeVar
+from operator import attrgetter
+from typing import Any, Generic, NamedTuple, TypeVar
 
 from ._arguments import text
 from ._base import BaseClient
@@ -22,6 +23,9 @@ T = TypeVar("T")
 # With more changes than this waiting, a slow `parse` skips some.
 BACKLOG_MAX = 100
 RETRY_AFTER = 1
+NO_INITIAL: Any = object()
+
+Keys = dict[bytes, Any]
 
 
 class Version(NamedTuple, Generic[T]):
@@ -52,15 +56,21 @@ class BaseConfig(Generic[T]):
     _version: Version[T]
 
     def __init__(
-        self, client: BaseClient, prefix: str, parse: Callable[[dict[str, bytes]], T]
+        self,
+        client: BaseClient,
+        prefix: str,
+        parse: Callable[[dict[str, Any]], T],
+        _keep: Callable[[Message], Any] = attrgetter("value"),
     ) -> None:
         if not callable(parse) or iscoroutinefunction(parse):
             raise TypeError("parse must be a plain function that takes a dict of keys")
         self._client, self._prefix, self._parse = client, text("prefix", prefix), parse
         self._range = prefix_range(prefix)
         self._followers: dict[object, Follower] = {}
-        self._keys: dict[bytes, bytes] = {}
-        self._parse_error: Exception | None = None
+        # What `parse` gets of each key.
+        self._keep = _keep
+        self._keys: Keys | None = None
+        self._parse_error: BaseException | None = None
         self._is_closed = False
 
     @property
@@ -71,7 +81,7 @@ class BaseConfig(Generic[T]):
 
     @property
     def revision(self) -> int:
-        """The revision at which `value` was read."""
+        """The revision at which `value` was read, or 0 for the initial value."""
         self._follower()
         return self._version.revision
 
@@ -82,7 +92,7 @@ class BaseConfig(Generic[T]):
         return follower.connected and not follower.closed.is_set
 
     @property
-    def error(self) -> Exception | None:
+    def error(self) -> BaseException | None:
         """What `parse` raised for the newest keys, or why they cannot be read."""
         return self._follower().failure or self._parse_error
 
@@ -96,11 +106,16 @@ class BaseConfig(Generic[T]):
 
     def _start(self, first: Answer) -> None:
         """Raises what `parse` raises: there is no good value to keep yet."""
-        self._keys = keys_in(first)
+        self._keys = self._keys_in(first)
         self._version = Version(self._parsed(self._keys), first.reply.header.revision)
         self._follower(first)
 
-    def _follower(self, first: Answer | None = None) -> Follower:
+    def _start_from(self, initial: T) -> None:
+        self._client._assert_open()
+        self._version = Version(initial, 0)
+        self._follower(patience=0)
+
+    def _follower(self, first: Answer | None = None, patience: float = RETRY_AFTER) -> Follower:
         """A forked child starts its own watch, and briefly waits for the present keys."""
         if follower := self._followers.get(process()):
             return follower
@@ -109,8 +124,8 @@ class BaseConfig(Generic[T]):
             follower.close()
         elif follower is new:
             self._client._call(partial(self._follow, follower, first)).listen(follower.close)
-            if first is None:
-                follower.tried.wait(RETRY_AFTER)
+            if first is None and patience:
+                follower.tried.wait(patience)
         return follower
 
     async def _follow(
@@ -128,7 +143,7 @@ class BaseConfig(Generic[T]):
             await asyncio.sleep(RETRY_AFTER if follower.failure else PAUSE)
 
     async def _watch(self, follower: Follower, answer: Answer) -> None:
-        keys, revision = keys_in(answer), answer.reply.header.revision
+        keys, revision = self._keys_in(answer), answer.reply.header.revision
         replies = asyncio.Queue[Message | Failure]()
         if keys != self._keys:
             await in_background(partial(self._publish, follower, keys, revision)).wait_async()
@@ -141,7 +156,7 @@ class BaseConfig(Generic[T]):
                     if event.deleted:
                         keys.pop(event.kv.key, None)
                     else:
-                        keys[event.kv.key] = event.kv.value
+                        keys[event.kv.key] = self._keep(event.kv)
                 if reply.events and replies.qsize() <= BACKLOG_MAX:
                     await in_background(
                         partial(self._publish, follower, keys, revision)
@@ -149,10 +164,10 @@ class BaseConfig(Generic[T]):
         if reply.why and not answer.session.failure:
             raise RefusedError(reply.why)
 
-    def _publish(self, follower: Follower, keys: dict[bytes, bytes], revision: int) -> None:
+    def _publish(self, follower: Follower, keys: Keys, revision: int) -> None:
         try:
             self._version, self._parse_error = Version(self._parsed(keys), revision), None
-        except Exception as error:
+        except BaseException as error:  # `sys.exit` would end only this thread, in silence.
             self._parse_error = error
             message = "Keeping the last value of %r, because parse raised %s at revision %d"
             args = self._prefix, type(error).__name__, revision
@@ -160,7 +175,7 @@ class BaseConfig(Generic[T]):
         self._keys = keys.copy()
         follower.notify()
 
-    def _parsed(self, keys: dict[bytes, bytes]) -> T:
+    def _parsed(self, keys: Keys) -> T:
         start = len(self._range["key"])
         return self._parse({k[start:].decode(errors="replace"): keys[k] for k in sorted(keys)})
 
@@ -172,6 +187,5 @@ class BaseConfig(Generic[T]):
             return None
         return changed if self._version is seen else self._version
 
-
-def keys_in(answer: Answer) -> dict[bytes, bytes]:
-    return {kv.key: kv.value for kv in answer.reply.kvs}
+    def _keys_in(self, answer: Answer) -> Keys:
+        return {kv.key: self._keep(kv) for kv in answer.reply.kvs}

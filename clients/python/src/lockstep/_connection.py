@@ -34,17 +34,17 @@ class Answer(NamedTuple):
     sent_at: float
     session: Session
 
-    async def change(self, keys: list[bytes], until: float) -> None:
-        """Waits until the keys may differ from this answer."""
-        changed = Reply()
+    async def change(self, keys: list[bytes], until: float, within: Fields | None = None) -> None:
+        """Waits until the keys may differ from this answer. One watch covers the range `within`."""
+        changed, awaited = Reply(), set(keys)
 
         def receive(message: Message | Failure) -> None:
-            if isinstance(message, Failure) or message.events:
+            if isinstance(message, Failure) or any(e.kv.key in awaited for e in message.events):
                 changed.settle(message)
 
         with ExitStack() as watches:
-            for key in keys:
-                watch = self.session.watch({"key": key}, self.reply.header.revision, receive)
+            for watched in [within] if within else [{"key": key} for key in keys]:
+                watch = self.session.watch(watched, self.reply.header.revision, receive)
                 watches.enter_context(watch)
             outcome = await changed.within(min(until - monotonic(), WATCH_MAX))
         if isinstance(outcome, Failure) and outcome is not SILENCE:
@@ -56,6 +56,8 @@ class Connection:
         self.settings = settings
         # The session of the last answer.
         self.proven: Session | None = None
+        # A member has answered, and no attempt has failed since.
+        self.is_connected = False
         self._session: Session | None = None
         self._endpoints = cycle([Endpoint(url, settings.tls) for url in settings.urls])
         # Each method has its own limit, so that renewals do not queue behind new locks.
@@ -90,7 +92,7 @@ class Connection:
         A request with `once_if` is not sent after such an attempt, or when `once_if` raises.
         """
         since, timeout = since or monotonic(), self.settings.timeout
-        patience, request = min(patience, timeout / 3), method.encode(fields)
+        patience, request, strangers = min(patience, timeout / 3), method.encode(fields), 0
         async with self._turns[method]:
             # Time spent queued behind requests that the cluster answered does not count.
             give_up_at = max(since, self._answered_at) + timeout
@@ -116,9 +118,14 @@ class Connection:
                         return Answer(reply, sent_at, session)
                     if not reply.had_no_effect:
                         on_unanswered()
+                    if reply.why.endswith(NO_LOGIN):
+                        self.is_connected = False
                     raise_if_final(session, reply, is_repeatable=not once_if)
                 if session.failure and session.failure.why == SILENCE.why:
-                    patience *= 1.5
+                    # Endpoints that have never answered must leave time for the others.
+                    strangers += session is not self.proven
+                    if session is self.proven or strangers % len(self.settings.urls) == 0:
+                        patience *= 1.5
         raise self.unreachable()
 
     def unreachable(self) -> UnreachableError:
@@ -131,6 +138,14 @@ class Connection:
     async def probe(self) -> None:
         """A linearizable request that any tenant may send."""
         await self.call(TIME_TO_LIVE, {"id": 0})
+
+    async def keep_probing(self) -> None:
+        """An idle client would notice neither an outage nor its end."""
+        while True:
+            if not self.is_connected or monotonic() - self._answered_at >= PROBE_AFTER:
+                with suppress(ClientError):
+                    await self.probe()
+            await asyncio.sleep(PROBE_AFTER)
 
     async def close(self) -> None:
         while self._tasks:
@@ -150,6 +165,7 @@ class Connection:
     def _answered(self, session: Session) -> None:
         self._answered_at, self._failures_in_a_row = monotonic(), 0
         self._failures.clear()
+        self.is_connected = True
         if session is not self.proven and (session is self._session or not self.proven):
             self.proven = session
             _log.connected(session.endpoint.url)
@@ -164,6 +180,7 @@ class Connection:
         if url not in self._failures or why != SILENCE.why:
             self._failures[url] = why
         self._failures_in_a_row += 1
+        self.is_connected = False
         self._connect_at = monotonic() + min(0.01 * self._failures_in_a_row**2, PAUSE)
         self._connecting.cancel()
         self.spawn(session.close_when_idle())

@@ -1,9 +1,11 @@
 """etcd's lock recipe. A contender puts a key under NAME/. The key with the lowest create revision
 holds, and that revision is its token. No key is used twice, so a late release is harmless.
+
+A claim of several names joins all queues in one transaction. Any two contenders then have the
+same order in every queue, so none can wait for each other.
 """
 
 import asyncio
-import re
 from collections.abc import Callable
 from contextlib import suppress
 from math import inf
@@ -14,36 +16,31 @@ from ._connection import PAUSE, Answer
 from ._errors import ClientError, LockBusyError, RefusedError, UnreachableError
 from ._etcd import NEWEST_FIRST, TXN, Fields, Message, created_at, prefix_range
 from ._lease import Lease, Leases
+from ._queue import WIDER, blockers_of, is_nested
 from ._session import Reply
 
-LEASE_IN_KEY = re.compile(rb"/([\da-f]{1,16})(?:-\d{1,9})?\Z")
 # A shorter hold needs no watch: its release shows whether it has lasted.
 WATCH_AFTER = 0.05
 LEAVE_MIN, LEAVE_MAX = 1, 5
-# A read's limit grows by this factor when the keys of nested locks have filled it.
-WIDER = 32
-
-
-def is_nested(name: str, kv: Message) -> bool:
-    """The key of a nested lock is further down, and named after its lease. All others contend."""
-    match = LEASE_IN_KEY.search(kv.key, len(name.encode()) + 1)
-    return match is not None and int(match[1], 16) == kv.lease != 0
 
 
 class Contender:
-    """One attempt to reach the head of a queue, and its key until the release."""
+    """One attempt to reach the head of the queues, and its keys until the release."""
 
     _last_read: Answer
 
     def __init__(self, leases: Leases, claim: Claim, wake: Callable[[], None]) -> None:
         self.lease: Lease | None = None
-        self.key, self.token = b"", 0
+        self.keys: list[bytes] = []
+        self.token = 0
         self.is_removed = False
         # Another client writes the key again to ask for a step-down.
         self.is_rewritten = False
         self._leases, self._connection = leases, leases.connection
         self._claim, self._wake = claim, wake
-        self._limit = 2
+        # This many of the nearest older contenders decide about the claim.
+        self._depth = claim.permits or 1
+        self._limit = self._depth + 1
         self._renewed = Reply()
         self._has_unanswered_join = False
 
@@ -51,7 +48,7 @@ class Contender:
         """Returns False if the key or the lease was lost before the grant."""
         claim, since = self._claim, monotonic()
         # A caller that will not wait stays out of the queue, where it would make others look busy.
-        if claim.wait == 0 and self._older(await self._read(self._queue())):
+        if claim.wait == 0 and not claim.permits and self._older(await self._read(self._queues())):
             raise self._busy()
         if not self._connection.proven:  # The first answer says whether leases can be shared.
             await self._connection.probe()
@@ -59,8 +56,8 @@ class Contender:
         self.lease = lease
         lease.listeners.add(self._on_lease)
         await lease.prepare(since)
-        self.key = f"{claim.name}/{lease.id:x}{suffix}".encode()
-        lease.keys.add(self.key)
+        self.keys = [f"{name}/{lease.id:x}{suffix}".encode() for name in claim.names]
+        lease.keys.update(self.keys)
         older, due_at = await self._join(lease), inf
         while not (self.is_removed or self.is_rewritten or lease.is_gone):
             if older and monotonic() >= give_up_at:
@@ -69,7 +66,8 @@ class Contender:
                 # A waiter keeps its position through an outage if its lease survives.
                 await self._renewal()
             elif older:
-                await self._last_read.change([older[0], self.key], give_up_at)
+                queue = prefix_range(f"{claim.name}/") if len(older) > 1 else None
+                await self._last_read.change([*older, *self.keys], give_up_at, queue)
             elif older is not None:
                 # The time is fixed, so that slow renewals cannot put the hold off for ever.
                 due_at = min(due_at, monotonic())
@@ -77,7 +75,7 @@ class Contender:
                     return True
                 await self._renewal()
             try:
-                older = self._older(await self._look(self._queue()))
+                older = self._older(await self._look(*self._queues()))
             except UnreachableError:
                 if monotonic() >= min(lease.safe_until, give_up_at):
                     raise
@@ -87,7 +85,7 @@ class Contender:
     async def follow(self) -> None:
         await asyncio.sleep(WATCH_AFTER)
         while not self.is_removed:
-            await self._last_read.change([self.key], inf)
+            await self._last_read.change(self.keys, inf)
             try:
                 await self._look()
             except ClientError:
@@ -99,7 +97,7 @@ class Contender:
             self.lease.listeners.discard(self._on_lease)
 
     async def leave(self) -> bool:
-        """Returns whether the key is gone. Sets `is_removed` if it was certainly gone before."""
+        """Returns whether the keys are gone. Sets `is_removed` if one was certainly gone before."""
         self.stop_renewing()
         lease, self.lease = self.lease, None
         if lease is None:
@@ -114,17 +112,18 @@ class Contender:
                     may_remain = False
         finally:
             if may_remain or self._has_unanswered_join:
-                lease.sweep(self.key, may_return=self._has_unanswered_join)
-            lease.free(self.key)
+                lease.sweep(self.keys, may_return=self._has_unanswered_join)
+            lease.free(self.keys, len(self._claim.names))
         return not may_remain
 
     async def _delete(self) -> None:
-        request = {"success": [{"delete": {"key": self.key, "prev_kv": True}}]}
+        request = {"success": [{"delete": {"key": key, "prev_kv": True}} for key in self.keys]}
         repeated = asyncio.Event()
         answer = await self._connection.call(TXN, request, on_unanswered=repeated.set)
-        # A second attempt may find the first one's deletion.
-        if not repeated.is_set():
-            self._note(answer.reply.responses[0].delete.prev_kvs)
+        deleted = [kv for each in answer.reply.responses for kv in each.delete.prev_kvs]
+        # A second attempt may find the first one's deletion of all keys.
+        if deleted or not repeated.is_set():
+            self._note(deleted)
 
     async def _join(self, lease: Lease) -> list[bytes] | None:
         def on_unanswered() -> None:
@@ -132,11 +131,12 @@ class Contender:
             self._has_unanswered_join = True
             lease.retire()
 
-        put = {"put": {"key": self.key, "value": self._claim.value.encode(), "lease": lease.id}}
+        value, queues = self._claim.value.encode(), self._queues()
+        puts = [{"put": {"key": key, "value": value, "lease": lease.id}} for key in self.keys]
         request = {
-            "compare": [created_at(self.key, 0)],
-            "success": [put, self._queue()],
-            "failure": [{"range": {"key": self.key}}, self._queue()],
+            "compare": [created_at(key, 0) for key in self.keys],
+            "success": puts + queues,
+            "failure": self._own_reads() + queues,
         }
         try:
             self._last_read = await self._connection.call(TXN, request, on_unanswered=on_unanswered)
@@ -148,9 +148,10 @@ class Contender:
         reply = self._last_read.reply
         if reply.succeeded:
             self.token = reply.header.revision
-        else:  # An earlier attempt has put the key.
-            self.token = reply.responses[0].range.kvs[0].create_revision
-            self._note(reply.responses[0].range.kvs)
+        else:  # An earlier attempt has put the keys.
+            own = self._own_in(reply)
+            self.token = own[0].create_revision
+            self._note(own)
         return self._older(reply)
 
     async def _renewal(self) -> None:
@@ -164,36 +165,46 @@ class Contender:
             self._wake()
 
     async def _look(self, *others: Fields) -> Message:
-        """Reads the key, and `others` at the same revision."""
-        reply = await self._read({"range": {"key": self.key}}, *others)
-        self._note(reply.responses[0].range.kvs)
+        """Reads the keys, and `others` at the same revision."""
+        reply = await self._read([*self._own_reads(), *others])
+        self._note(self._own_in(reply))
         return reply
 
-    async def _read(self, *ranges: Fields) -> Message:
+    def _own_reads(self) -> list[Fields]:
+        return [{"range": {"key": key}} for key in self.keys]
+
+    def _own_in(self, reply: Message) -> list[Message]:
+        return [kv for each in reply.responses[: len(self.keys)] for kv in each.range.kvs]
+
+    async def _read(self, ranges: list[Fields]) -> Message:
         self._last_read = await self._connection.call(TXN, {"success": ranges})
         return self._last_read.reply
 
-    def _queue(self) -> Fields:
-        keys = prefix_range(f"{self._claim.name}/") | NEWEST_FIRST
-        return {"range": {**keys, "limit": self._limit, "max_create_revision": self.token}}
+    def _queues(self) -> list[Fields]:
+        nearest = NEWEST_FIRST | {"limit": self._limit, "max_create_revision": self.token}
+        return [{"range": prefix_range(f"{name}/") | nearest} for name in self._claim.names]
 
     def _older(self, reply: Message) -> list[bytes] | None:
-        """The nearest older contenders. None if other keys have filled the read's limit."""
-        queue = reply.responses[-1].range
-        older = [
-            kv.key
-            for kv in queue.kvs
-            if kv.create_revision < (self.token or inf) and not is_nested(self._claim.name, kv)
-        ]
-        if older or not queue.more:
-            return older
-        self._limit *= WIDER
-        return None
+        """The blockers in the first busy queue. None if other keys have filled a read's limit."""
+        names = self._claim.names
+        for name, result in zip(names, reply.responses[-len(names) :], strict=True):
+            older = [
+                kv
+                for kv in result.range.kvs
+                if kv.create_revision < (self.token or inf) and not is_nested(name, kv)
+            ]
+            if result.range.more and len(older) < self._depth:
+                self._limit *= WIDER
+                return None
+            if blockers := blockers_of(self._claim, older[: self._depth]):
+                return blockers
+        return []
 
-    def _note(self, own: list[Message]) -> None:
-        if not own or own[0].create_revision != self.token:
+    def _note(self, found: list[Message]) -> None:
+        versions = [kv.version for kv in found if kv.create_revision == self.token]
+        if len(versions) < len(self.keys):
             self.is_removed = True
-        elif own[0].version > 1:
+        elif max(versions) > 1:
             self.is_rewritten = True
 
     def _busy(self) -> LockBusyError:

@@ -19,8 +19,8 @@ Lock = tuple[frozenset[str], str]
 waits: dict[Tenure, None] = {}
 
 
-def lock_of(tenure: Tenure) -> Lock:
-    return frozenset(tenure.settings.urls), tenure.claim.name
+def locks_of(tenure: Tenure) -> set[Lock]:
+    return {(frozenset(tenure.settings.urls), name) for name in tenure.claim.names}
 
 
 def report_deadlocks(tenures: list[Tenure]) -> None:
@@ -33,9 +33,11 @@ def report_deadlocks(tenures: list[Tenure]) -> None:
     wanted: dict[Lock, set[Lock]] = {}
     for wait in waits.copy():
         for hold in wait.outer:
-            if hold.is_open and not hold.left.is_set:
-                wanted.setdefault(lock_of(hold), set()).add(lock_of(wait))
-    starts = set(map(lock_of, new))
+            # Another holder of a semaphore may free its permit.
+            if hold.is_open and not hold.left.is_set and hold.claim.permits <= 1:
+                for lock in locks_of(hold):
+                    wanted.setdefault(lock, set()).update(locks_of(wait))
+    starts = {lock for wait in new for lock in locks_of(wait)}
     while starts:
         if cycle := cycle_from(starts.pop(), wanted):
             starts -= set(cycle)

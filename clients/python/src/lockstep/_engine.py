@@ -84,13 +84,21 @@ class Engine:
         self.is_closed = False
         self._settings = settings
         self._jobs = deque[Tenure | Call[Any]]()
-        self._is_used = self._is_started = False
+        self._is_used = self._is_started = self._is_probing = False
+        self._leases: Leases | None = None
         self._start_permits = [None]
         self._wake: Callable[[], None] = lambda: None
 
     def call(self, work: Callable[[Connection], Awaitable[T]]) -> Outcome[T]:
         self.submit(call := Call(work))
         return call
+
+    def is_connected(self) -> bool:
+        """The first call starts the probes that keep the answer current."""
+        if not self._is_probing:
+            self._is_probing = True
+            self.call(Connection.keep_probing)
+        return bool(not self.failure and self._leases and self._leases.connection.is_connected)
 
     def submit(self, job: Tenure | Call[Any]) -> None:
         self._is_used = True

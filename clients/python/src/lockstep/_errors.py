@@ -26,7 +26,7 @@ class LockLostError(ClientError):
     """The hold has ended."""
 
     lock: str
-    """The name of the lock or election."""
+    """The name of the lock or election. Those of `locks` are joined with commas."""
     token: int
     """The hold's fencing token."""
     reason: Reason
@@ -45,17 +45,22 @@ class UnreachableError(ClientError):
 
 
 class UnknownOutcomeError(ClientError):
-    """A `commit` was sent and not answered. It may take effect until the hold is released."""
+    """A `commit`, `put` or `delete` was sent and not answered. It may still take effect."""
 
     def __str__(self) -> str:
         return (
-            f"The outcome of the commit is unknown ({super().__str__()}). "
-            "To learn it, read the keys after the hold has ended."
+            f"The outcome of the write is unknown ({super().__str__()}). "
+            "Repeat a put or a delete with if_revision. "
+            "To learn a commit's outcome, read the keys after the hold has ended."
         )
 
 
 class RefusedError(ClientError):
     """The cluster refused the request: a wrong secret, no permission, no space."""
+
+
+class ConflictError(ClientError):
+    """The key did not have the revision that a write expected. Nothing was written."""
 
 
 class ClientClosedError(ClientError):

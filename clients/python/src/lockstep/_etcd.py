@@ -23,10 +23,10 @@ SCHEMA = {
     "RangeReply": "Header header 1, repeated KeyValue kvs 2, bool more 3",
     "Put": "bytes key 1, bytes value 2, int64 lease 3",
     "Delete": "bytes key 1, bool prev_kv 3",
-    "DeleteReply": "repeated KeyValue prev_kvs 3",
+    "DeleteReply": "int64 deleted 2, repeated KeyValue prev_kvs 3",
     "Operation": "Range range 1, Put put 2, Delete delete 3",
     "Result": "RangeReply range 1, DeleteReply delete 3",
-    "Compare": "int32 target 2, bytes key 3, int64 create_revision 5",
+    "Compare": "int32 target 2, bytes key 3, int64 create_revision 5, int64 mod_revision 6",
     "Txn": "repeated Compare compare 1, repeated Operation success 2, repeated Operation failure 3",
     "TxnReply": "Header header 1, bool succeeded 2, repeated Result responses 3",
     "Pipeline": "uint32 id 1, bytes txn 2",
@@ -100,6 +100,10 @@ NEWEST_FIRST = {"sort_target": 2, "sort_order": 2}
 def created_at(key: bytes, revision: int) -> Fields:
     """Revision 0 means that the key does not exist."""
     return {"key": key, "target": 1, "create_revision": revision}
+
+
+def modified_at(key: bytes, revision: int) -> Fields:
+    return {"key": key, "target": 2, "mod_revision": revision}
 
 
 def prefix_range(prefix: str) -> Fields:

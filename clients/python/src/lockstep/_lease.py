@@ -32,7 +32,7 @@ class Lease:
         self.is_gone = False
         # It takes no new contenders, and is revoked after its last one.
         self.is_retired = False
-        # Contenders so far, and those that have not left.
+        # Contenders so far, and the number of names of those that have not left.
         self.number = self.users = 0
         self.keys: set[bytes] = set()
         self._audited: Session | None = None
@@ -74,9 +74,9 @@ class Lease:
             self._start_renewal()
         return age <= limit
 
-    def free(self, key: bytes) -> None:
-        self.keys.discard(key)
-        self.users, self._used_at = self.users - 1, monotonic()
+    def free(self, keys: list[bytes], count: int) -> None:
+        self.keys.difference_update(keys)
+        self.users, self._used_at = self.users - count, monotonic()
         if self.is_retired:
             self._wake.settle(None)
 
@@ -89,10 +89,10 @@ class Lease:
         self._notify()
         self.retire()
 
-    def sweep(self, key: bytes, may_return: bool) -> None:
-        """Deletes a key that was left behind, which would last as long as other holds do."""
+    def sweep(self, keys: list[bytes], may_return: bool) -> None:
+        """Deletes keys that were left behind, which would last as long as other holds do."""
         self.retire()
-        self._sweeps.append(self._connection.spawn(self._sweep(key, may_return)))
+        self._sweeps.append(self._connection.spawn(self._sweep(keys, may_return)))
 
     async def run(self) -> None:
         while self.users or not (self.is_retired or monotonic() >= self._used_at + IDLE_MAX):
@@ -139,24 +139,26 @@ class Lease:
                     await self._connection.call(TXN, {"success": [{"delete": {"key": key}}]})
             self._audited = answer.session
 
-    async def _sweep(self, key: bytes, may_return: bool) -> None:
+    async def _sweep(self, keys: list[bytes], may_return: bool) -> None:
+        request = {"success": [{"delete": {"key": key}} for key in keys]}
         while True:
             try:
-                answer = await self._connection.call(TXN, {"success": [{"delete": {"key": key}}]})
+                answer = await self._connection.call(TXN, request)
                 if not may_return:
                     return
-                await answer.change([key], inf)
+                await answer.change(keys, inf)
             except ClientError:
                 await asyncio.sleep(ATTEMPT)
 
     async def _revoke(self) -> None:
-        """Deletes the keys that are still there, and makes a late join fail."""
+        """Deletes the keys that are still there, and makes a late join fail.
+
+        It keeps trying after `expires_at`, because a lease does not age while the cluster is down.
+        """
         with suppress(RefusedError):
             while self.id and not self.is_gone:
                 with suppress(UnreachableError):
                     await self._connection.call(REVOKE, {"id": self.id})
-                    return
-                if monotonic() > self.expires_at:
                     return
 
 
@@ -169,17 +171,17 @@ class Leases:
     def take(self, claim: Claim) -> tuple[Lease, str]:
         """Returns a lease, and what follows its id in the contender's key."""
         room = self.connection.proven.keys_per_lease if self.connection.proven else 0
-        terms = ceil(claim.ttl), claim.margin
+        terms, count = (ceil(claim.ttl), claim.margin), len(claim.names)
         if lease := self._newest.get(terms):
             is_stale = lease.id and monotonic() >= lease.safe_until
-            if is_stale or lease.users >= room or lease.number >= NUMBER_MAX:
+            if is_stale or lease.users + count > room or lease.number >= NUMBER_MAX:
                 lease.retire()
         if lease is None or lease.is_retired:
             lease = self._newest[terms] = Lease(self.connection, *terms)
             lease.is_retired = room == 0
             self._running.add(task := self.connection.spawn(self._run(lease, terms)))
             task.add_done_callback(self._running.discard)
-        lease.users, lease.number = lease.users + 1, lease.number + 1
+        lease.users, lease.number = lease.users + count, lease.number + 1
         return lease, f"-{lease.number}" if room else ""
 
     async def close(self) -> None:

@@ -69,6 +69,11 @@ def flush() -> None:
         written.wait(1)
 
 
+def cannot_campaign(write: Callable[..., None], name: str, error: Exception) -> None:
+    message, facts = "Cannot campaign for %r, and will keep trying. %s", {"kind": "election"}
+    write(logging.ERROR, "wait", message, name, str(error), name=name, outcome="failed", **facts)
+
+
 def connected(url: str) -> None:
     log_later(logging.INFO, "connect", "Connected to %s", url, endpoint=url)
 

@@ -1,10 +1,10 @@
-"""Linearizable reads of a key and of an election."""
+"""Finds the leader of an election."""
 
 from typing import NamedTuple
 
 from ._connection import Connection
-from ._contender import WIDER, is_nested
-from ._etcd import OLDEST_FIRST, RANGE, prefix_range
+from ._etcd import OLDEST_FIRST, RANGE, Message, prefix_range
+from ._queue import WIDER, is_nested
 
 
 class Leader(NamedTuple):
@@ -16,9 +16,14 @@ class Leader(NamedTuple):
     """Its fencing token."""
 
 
-async def read_key(key: str, connection: Connection) -> bytes | None:
-    kvs = (await connection.call(RANGE, {"key": key.encode()})).reply.kvs
-    return kvs[0].value if kvs else None
+def candidate_in(name: str, kv: Message) -> Leader | None:
+    if is_nested(name, kv):
+        return None
+    return Leader(kv.value.decode(errors="replace"), kv.create_revision)
+
+
+def oldest(candidates: dict[str, Leader | None]) -> Leader | None:
+    return min(filter(None, candidates.values()), key=lambda each: each.token, default=None)
 
 
 async def read_leader(name: str, connection: Connection) -> Leader | None:
@@ -26,8 +31,8 @@ async def read_leader(name: str, connection: Connection) -> Leader | None:
     while True:
         reply = (await connection.call(RANGE, request)).reply
         for kv in reply.kvs:
-            if not is_nested(name, kv):
-                return Leader(kv.value.decode(errors="replace"), kv.create_revision)
+            if leader := candidate_in(name, kv):
+                return leader
         if not reply.more:
             return None
         request["limit"] *= WIDER

@@ -20,8 +20,7 @@ CONTEXT_KEY = "lockstep.hold"
 class Report:
     def __init__(self, claim: Claim) -> None:
         self._claim, self._since = claim, monotonic()
-        kind = "election" if claim.is_term else "lock"
-        self._facts: dict[str, object] = {"name": claim.name, "kind": kind}
+        self._facts: dict[str, object] = {"name": claim.name, "kind": claim.kind}
         # A program that uses OpenTelemetry has imported these. Others do not pay for them.
         self._trace: Any = sys.modules.get("opentelemetry.trace")
         self._context: Any = sys.modules.get("opentelemetry.context")

@@ -6,7 +6,7 @@ from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from itertools import count
 
-from ._channel import ONLY_HTTP1, Channel, Failure, Receiver
+from ._channel import ONLY_HTTP1, UNIMPLEMENTED, Channel, Failure, Receiver
 from ._endpoint import Endpoint
 from ._etcd import PIPELINE, TXN, WATCH, Fields, Message, Method
 from ._gateway import Gateway
@@ -172,7 +172,7 @@ class Session:
                 reply.settle(message.txn if has_reply else Failure(message.details, message.code))
         elif message is ONLY_HTTP1 and not self.is_open:
             return self._use_gateway()
-        elif self.is_open or message.is_transient:
+        elif self.is_open or (message.is_transient and message.code != UNIMPLEMENTED):
             return self.fail(message)
         else:  # etcd, and Lockstep before 0.7, have no pipeline.
             self._pipeline = 0

@@ -13,7 +13,7 @@ because the holder may only be slow, on a thread that the client cannot see.
 from logging import ERROR, NOTSET, WARNING
 
 from ._clock import monotonic
-from ._deadlocks import Lock, lock_of
+from ._deadlocks import Lock, locks_of
 from ._log import log_later
 from ._tenure import Tenure
 
@@ -39,9 +39,11 @@ def report_stalls(tenures: list[Tenure]) -> None:
     waits = [each for each in watched.copy() if is_blocked(each)]
     queues: dict[Lock, list[Tenure]] = {}
     for wait in waits:
-        queues.setdefault(lock_of(wait), []).append(wait)
+        for lock in locks_of(wait):
+            queues.setdefault(lock, []).append(wait)
     for hold in holds:
-        if hold in watched and (queue := outside(hold, queues.get(lock_of(hold), []))):
+        rivals = {wait for lock in locks_of(hold) for wait in queues.get(lock, [])}
+        if hold in watched and (queue := outside(hold, list(rivals))):
             is_stuck = any(wait.thread == hold.thread for wait in outside(hold, waits))
             report(hold, len(queue), is_stuck)
 

@@ -22,7 +22,7 @@ from ._callers import Caller, this_thread
 from ._clock import monotonic
 from ._connection import Connection
 from ._contender import Contender
-from ._errors import ClientClosedError, LockLostError, Reason
+from ._errors import ClientClosedError, LockLostError, Reason, RefusedError
 from ._etcd import TXN, Fields, created_at
 from ._finished import Start
 from ._lease import Lease, Leases
@@ -34,6 +34,7 @@ State = IntEnum("State", "HELD FINISHING SIGNALLED EXPIRING LOST RELEASED")
 
 # A release gives up sooner, unless this is a finalizer that holds up the client's thread.
 RELEASE_MAX = 6
+FULL_PAUSE = 1
 
 forks: list[None] = []
 if hasattr(os, "register_at_fork"):
@@ -75,6 +76,8 @@ class Tenure:
         self.hold: Callable[[], object] = lambda: None
         # Cancels an asyncio block.
         self.scope: asyncio.Timeout | None = None
+        # Whether its task has been cancelled since the block began, other than by `scope`.
+        self.was_cancelled: Callable[[], bool] = lambda: False
         # Is false once nothing can end the block any more.
         self.guard: Callable[[], object] = lambda: True
         # What the work runs in executors, with the future that it awaits for each.
@@ -99,6 +102,12 @@ class Tenure:
     def is_open(self) -> bool:
         """Whether its caller still waits or works."""
         return self._last_steps is None and not self.is_inherited
+
+    @property
+    def is_working(self) -> bool:
+        """Whether it was granted, and its work or one of its steps still runs."""
+        has_step = not all(step.done() for step in self._last_steps or ())
+        return bool(self.token) and not self.is_inherited and (self.is_open or has_step)
 
     @property
     def expires_in(self) -> float:
@@ -193,7 +202,8 @@ class Tenure:
             self.left.listen(lambda: _log.later(self.report_end))
 
     async def commit(self, connection: Connection, writes: list[Fields]) -> int:
-        request = {"compare": [created_at(self._contender.key, self.token)], "success": writes}
+        compare = [created_at(key, self.token) for key in self._contender.keys]
+        request = {"compare": compare, "success": writes}
         reply = (await connection.call(TXN, request, once_if=self.assert_held)).reply
         if not reply.succeeded:
             self._move(State.LOST, "removed")
@@ -246,7 +256,18 @@ class Tenure:
             self.granted_at = monotonic()
 
     async def _acquire(self, leases: Leases) -> None:
-        while not await self._contender.acquire(self.since + self.claim.wait):
+        was_full = False
+        while True:
+            try:
+                if await self._contender.acquire(self.since + self.claim.wait):
+                    return
+            except RefusedError as error:
+                if not (self._is_term and "database space exceeded" in str(error)):
+                    raise
+                if not was_full:
+                    _log.cannot_campaign(_log.log_later, self.claim.name, error)
+                was_full = True
+                await asyncio.sleep(FULL_PAUSE)
             await self._contender.leave()
             self._contender = Contender(leases, self.claim, self._on_change)
 

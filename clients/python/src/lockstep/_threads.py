@@ -7,15 +7,17 @@ from functools import partial, wraps
 from typing import Any, Self, TypeVar, cast
 
 from . import aio
-from ._arguments import Claim, text
+from ._arguments import Claim, bytes_of, names_of, permits_of, text
 from ._base import BaseClient, BaseHold, BaseSignal, ends_lead
 from ._blocks import BaseLock, guarded
 from ._callers import this_task, this_thread
-from ._config import BaseConfig
+from ._config import NO_INITIAL, BaseConfig
 from ._connection import Connection
-from ._errors import LockBusyError
+from ._errors import ClientClosedError, LockBusyError, UnreachableError
+from ._etcd import prefix_range
+from ._keys import Entries, Entry, Write, read_entries, read_entry
 from ._native import Latch, can_block
-from ._reads import Leader, read_key, read_leader
+from ._reads import Leader, candidate_in, oldest, read_leader
 from ._tenure import RELEASE_MAX, State, Tenure
 
 T = TypeVar("T")
@@ -203,7 +205,33 @@ class Client(BaseClient):
             margin: Seconds between the signal and a possible expiry. Default: a third of `ttl`.
             owner: Stored with the lock, for people who inspect it. Default: `hostname:pid`.
         """
-        return Lock(self, partial(Claim, name, owner, ttl, margin, wait))
+        return Lock(self, partial(Claim, [name], owner, ttl, margin, wait))
+
+    def locks(
+        self,
+        names: Iterable[str],
+        *,
+        wait: float | None = None,
+        ttl: float = 15,
+        margin: float | None = None,
+        owner: str | None = None,
+    ) -> Lock:
+        """Like `lock`, for up to 40 names: all or none, under one token, in any order."""
+        return Lock(self, partial(Claim, names_of(names), owner, ttl, margin, wait))
+
+    def semaphore(
+        self,
+        name: str,
+        permits: int,
+        *,
+        wait: float | None = None,
+        ttl: float = 15,
+        margin: float | None = None,
+        owner: str | None = None,
+    ) -> Lock:
+        """Like `lock`, for one of `permits` permits. All contenders must pass the same number."""
+        claim = partial(Claim, [name], owner, ttl, margin, wait, permits=permits_of(permits))
+        return Lock(self, claim)
 
     def lead(
         self,
@@ -216,7 +244,7 @@ class Client(BaseClient):
     ) -> None:
         """Runs `work` in each term as leader, until it ends by itself or the client closes.
 
-        While the cluster is unreachable, it logs errors and keeps trying.
+        While the cluster is unreachable or full, it logs errors and keeps trying.
 
         Args:
             name: The election.
@@ -225,7 +253,7 @@ class Client(BaseClient):
             ttl: As in `lock`.
             margin: As in `lock`.
         """
-        claim = Claim(name, value, ttl, margin, None, is_term=True)
+        claim = Claim([name], value, ttl, margin, None, is_term=True)
         if not callable(work) or inspect.iscoroutinefunction(work):
             raise TypeError("work must be a plain function; lockstep.aio takes an async one")
         self._assert_open()
@@ -244,11 +272,61 @@ class Client(BaseClient):
         """Returns the current leader of an election, or `None`."""
         return self._call(partial(read_leader, text("name", name))).result()
 
+    def leaders(self, name: str) -> Generator[Leader | None, None, None]:
+        """Yields the current leader or `None`, and then each change, until the client closes.
+
+        A slow loop skips to the newest. While the cluster is unreachable, it keeps trying.
+        """
+        queue = Config(self, f"{text('name', name)}/", oldest, partial(candidate_in, name))
+        while True:
+            try:
+                queue._start(queue._read().result())
+                break
+            except UnreachableError:
+                continue
+            except ClientClosedError:
+                return
+        last: object = NO_INITIAL
+        with queue:
+            for leader in queue:
+                if leader != last:
+                    yield (last := leader)
+
     def get(self, key: str) -> bytes | None:
         """Returns a key's value from a linearizable read, or `None` if it does not exist."""
-        return self._call(partial(read_key, text("key", key))).result()
+        return entry.value if (entry := self.entry(key)) else None
 
-    def config(self, prefix: str, parse: Callable[[dict[str, bytes]], T]) -> Config[T]:
+    def entry(self, key: str) -> Entry | None:
+        """Like `get`, with the key's revision."""
+        return self._call(partial(read_entry, text("key", key))).result()
+
+    def list(self, prefix: str) -> Entries:
+        """Returns the keys that begin with `prefix`, in order, from one linearizable read."""
+        keys = prefix_range(text("prefix", prefix))
+        return self._call(partial(read_entries, keys)).result()
+
+    def put(self, key: str, value: str | bytes, *, if_revision: int | None = None) -> int:
+        """Writes a key, and returns its new revision.
+
+        Args:
+            key: Its name. Keep data out of `NAME/`, where a key would block the lock `NAME`.
+            value: Its content.
+            if_revision: Write only if the key's entry has this revision. 0: only if it is absent.
+
+        Raises:
+            ConflictError: `if_revision` did not match, and nothing was written.
+            UnknownOutcomeError: The request was sent and not answered. It is not repeated.
+        """
+        write = partial(Write(key, if_revision).put, bytes_of(key, value))
+        return self._call(write).result()
+
+    def delete(self, key: str, *, if_revision: int | None = None) -> bool:
+        """Like `put`, for a deletion. Returns whether the key existed."""
+        return self._call(Write(key, if_revision).delete).result()
+
+    def config(
+        self, prefix: str, parse: Callable[[dict[str, bytes]], T], *, initial: T = NO_INITIAL
+    ) -> Config[T]:
         """Follows the keys under `prefix`. It never shows half of a transaction.
 
         Args:
@@ -256,9 +334,13 @@ class Client(BaseClient):
             parse: Makes the value from the keys, whose names lack the prefix. If the first call
                 raises, `config` does too. Later calls run in the background, and an error
                 there keeps the last value.
+            initial: The value until the keys have been read. With it, `config` does not wait.
         """
         config = Config(self, prefix, parse)
-        config._start(config._read().result())
+        if initial is NO_INITIAL:
+            config._start(config._read().result())
+        else:
+            config._start_from(initial)
         return config
 
     def close(self) -> None:

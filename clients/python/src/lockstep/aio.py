@@ -6,21 +6,31 @@ release waits for that step. The lock is renewed for at most `grace` meanwhile.
 
 import asyncio
 import inspect
-from collections.abc import AsyncIterator, Awaitable, Callable, Coroutine, Iterable, Mapping
+from collections.abc import (
+    AsyncGenerator,
+    AsyncIterator,
+    Awaitable,
+    Callable,
+    Coroutine,
+    Iterable,
+    Mapping,
+)
 from functools import partial, wraps
 from typing import Any, Self, TypeVar, cast
 
-from ._arguments import Claim, text
+from ._arguments import Claim, bytes_of, names_of, permits_of, text
 from ._base import BaseClient, BaseHold, BaseSignal, ends_lead
 from ._blocks import BaseLock, guarded
 from ._callers import this_task
-from ._config import BaseConfig
+from ._config import NO_INITIAL, BaseConfig
 from ._connection import Connection
-from ._errors import LockBusyError
+from ._errors import ClientClosedError, LockBusyError, UnreachableError
+from ._etcd import prefix_range
+from ._keys import Entries, Entry, Write, read_entries, read_entry
 from ._native import Latch, on_this_loop
-from ._reads import Leader, read_key, read_leader
+from ._reads import Leader, candidate_in, oldest, read_leader
 from ._steps import interrupted_steps, track_steps
-from ._tenure import State, Tenure
+from ._tenure import State, Tenure, enclosing
 
 __all__ = ["Client", "Config", "Hold", "Lock", "Signal", "connect"]
 
@@ -136,6 +146,8 @@ class Lock(BaseLock):
                 raise tenure.error(tenure.alarm or "closed") from error
             finally:
                 await _end(tenure)
+            if isinstance(error, Exception | None) and _has_absorbed_cancellation(tenure):
+                raise asyncio.CancelledError from error
             if kind is None and not tenure.claim.is_term:
                 tenure.assert_lasted()
 
@@ -157,6 +169,10 @@ class Lock(BaseLock):
         hold = await self._wait(tenure)
         # A timeout can tell its own cancellation from the program's.
         tenure.scope = scope = await asyncio.timeout(None).__aenter__()
+        task = asyncio.current_task()
+        assert task
+        before = task.cancelling()
+        tenure.was_cancelled = lambda: task.cancelling() > before
         tenure.signal.listen(on_this_loop(lambda: scope.reschedule(0) if tenure.is_open else None))
         return hold
 
@@ -173,6 +189,17 @@ class Lock(BaseLock):
             if not isinstance(error, GeneratorExit):
                 await _end(tenure)
             raise
+
+
+def _has_absorbed_cancellation(tenure: Tenure) -> bool:
+    """Whether the block has caught a cancellation that was meant for the code around it.
+
+    For example, a leader runs a job under a lock, and loses both holds. The job gets one
+    `CancelledError` for the two, cleans up and returns. The leader's work must still end.
+    """
+    return tenure.was_cancelled() and any(
+        each.scope and each.scope.expired() for each in [tenure, *enclosing()]
+    )
 
 
 async def _end(tenure: Tenure) -> None:
@@ -221,7 +248,33 @@ class Client(BaseClient):
 
         A loss cancels the `async with` block, which then raises `LockLostError`.
         """
-        return Lock(self, partial(Claim, name, owner, ttl, margin, wait))
+        return Lock(self, partial(Claim, [name], owner, ttl, margin, wait))
+
+    def locks(
+        self,
+        names: Iterable[str],
+        *,
+        wait: float | None = None,
+        ttl: float = 15,
+        margin: float | None = None,
+        owner: str | None = None,
+    ) -> Lock:
+        """Like `lock`, for up to 40 names: all or none, under one token, in any order."""
+        return Lock(self, partial(Claim, names_of(names), owner, ttl, margin, wait))
+
+    def semaphore(
+        self,
+        name: str,
+        permits: int,
+        *,
+        wait: float | None = None,
+        ttl: float = 15,
+        margin: float | None = None,
+        owner: str | None = None,
+    ) -> Lock:
+        """Like `lock`, for one of `permits` permits. All contenders must pass the same number."""
+        claim = partial(Claim, [name], owner, ttl, margin, wait, permits=permits_of(permits))
+        return Lock(self, claim)
 
     async def lead(
         self,
@@ -237,7 +290,7 @@ class Client(BaseClient):
         A loss, a close or a step-down request cancels `work` at once, so clean up in `finally`.
         The arguments are those of `lockstep.Client.lead`.
         """
-        claim = Claim(name, value, ttl, margin, None, is_term=True)
+        claim = Claim([name], value, ttl, margin, None, is_term=True)
         if not callable(work):
             raise TypeError("work must be an async function that takes the hold")
         self._assert_open()
@@ -256,14 +309,57 @@ class Client(BaseClient):
         """Returns the current leader of an election, or `None`."""
         return await self._call(partial(read_leader, text("name", name))).result_async()
 
+    async def leaders(self, name: str) -> AsyncGenerator[Leader | None, None]:
+        """Yields the current leader or `None`, and then each change, until the client closes.
+
+        A slow loop skips to the newest. While the cluster is unreachable, it keeps trying.
+        """
+        queue = Config(self, f"{text('name', name)}/", oldest, partial(candidate_in, name))
+        while True:
+            try:
+                queue._start(await queue._read().result_async())
+                break
+            except UnreachableError:
+                continue
+            except ClientClosedError:
+                return
+        last: object = NO_INITIAL
+        async with queue:
+            async for leader in queue:
+                if leader != last:
+                    yield (last := leader)
+
     async def get(self, key: str) -> bytes | None:
         """Returns a key's value from a linearizable read, or `None` if it does not exist."""
-        return await self._call(partial(read_key, text("key", key))).result_async()
+        return entry.value if (entry := await self.entry(key)) else None
 
-    async def config(self, prefix: str, parse: Callable[[dict[str, bytes]], T]) -> Config[T]:
+    async def entry(self, key: str) -> Entry | None:
+        """Like `get`, with the key's revision."""
+        return await self._call(partial(read_entry, text("key", key))).result_async()
+
+    async def list(self, prefix: str) -> Entries:
+        """Returns the keys that begin with `prefix`, in order, from one linearizable read."""
+        keys = prefix_range(text("prefix", prefix))
+        return await self._call(partial(read_entries, keys)).result_async()
+
+    async def put(self, key: str, value: str | bytes, *, if_revision: int | None = None) -> int:
+        """Returns the key's new revision. The arguments are those of `lockstep.Client.put`."""
+        write = partial(Write(key, if_revision).put, bytes_of(key, value))
+        return await self._call(write).result_async()
+
+    async def delete(self, key: str, *, if_revision: int | None = None) -> bool:
+        """Like `put`, for a deletion. Returns whether the key existed."""
+        return await self._call(Write(key, if_revision).delete).result_async()
+
+    async def config(
+        self, prefix: str, parse: Callable[[dict[str, bytes]], T], *, initial: T = NO_INITIAL
+    ) -> Config[T]:
         """Follows the keys under `prefix`. The arguments are those of `lockstep.Client.config`."""
         config = Config(self, prefix, parse)
-        config._start(await config._read().result_async())
+        if initial is NO_INITIAL:
+            config._start(await config._read().result_async())
+        else:
+            config._start_from(initial)
         return config
 
     async def close(self) -> None:

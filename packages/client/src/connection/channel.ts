@@ -128,11 +128,9 @@ function statusIn(headers: http2.IncomingHttpHeaders): Failure | undefined {
   const { 'grpc-status': code, 'grpc-message': text = '', ':status': http = 200 } = headers;
   if (code !== undefined) return { code: Number(code), details: percentDecoded(String(text)) };
   if (Number(http) === 200) return undefined;
-  const isPassing = [429, 502, 503, 504].includes(Number(http));
   const details = `the endpoint answered with HTTP status ${http}, not with gRPC`;
   // A proxy can fail after the member has applied the request.
-  const other = Number(http) === 404 ? status.UNIMPLEMENTED : status.UNKNOWN;
-  return { code: isPassing ? status.UNAVAILABLE : other, details };
+  return { code: Number(http) === 404 ? status.UNIMPLEMENTED : status.UNAVAILABLE, details };
 }
 
 class Call<Request, Reply> implements Stream<Request> {

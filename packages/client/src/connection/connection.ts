@@ -52,6 +52,10 @@ export class Connection {
   readonly cluster: string;
   /** How many keys of different contenders the cluster allows on one lease, if any. */
   keysPerLease = 0;
+  /** A member has answered, and no attempt has failed since. */
+  isConnected = false;
+  /** `establish` has succeeded. */
+  isEstablished = false;
   readonly #dial: Dial;
   readonly #endpoints: readonly Endpoint[];
   readonly #orders: readonly AddressOrder[];
@@ -68,6 +72,7 @@ export class Connection {
   #ready: Session | undefined;
   /** The last session that was reported as connected. */
   #reported: Session | undefined;
+  readonly #onAnswer: (() => void)[] = [];
   #endpointIndex = 0;
   #failuresInARow = 0;
   #answeredAt = 0;
@@ -145,6 +150,7 @@ export class Connection {
       const giveUpAt = Math.max(since, this.#answeredAt) + timeoutMs;
       const left = (): number => giveUpAt - clock.now();
       let attemptMs = Math.min(ATTEMPT_MS, this.timeoutMs / 3);
+      let strangers = 0;
       while (left() > 0) {
         let session = this.#ready;
         if (session === undefined) {
@@ -168,13 +174,19 @@ export class Connection {
         }
         const { failure } = outcome;
         if (!hadNoEffect(failure)) options.onUnanswered?.();
-        if (!isTransient(failure) && !this.canLogInAgain(failure)) throw refusalOf(failure);
-        if (!signal?.aborted) this.failed(session, failure);
-        if (once && isTransient(failure) && !wasNotProposed(failure)) {
+        const isFinal = !isTransient(failure) && !this.canLogInAgain(failure);
+        if (!isFinal && !signal?.aborted) this.failed(session, failure);
+        if (needsLogin(failure)) this.isConnected = false;
+        if (once && !hadNoEffect(failure) && !needsLogin(failure)) {
           throw new UnknownOutcomeError(`${session.address}: ${describe(failure)}`);
         }
+        if (isFinal) throw refusalOf(failure);
         signal?.throwIfAborted();
-        if (!wasNotProposed(failure)) attemptMs += ATTEMPT_MS;
+        if (wasNotProposed(failure)) continue;
+        // Endpoints that have never answered must not use up the time before all have been tried.
+        if (session === this.#reported || ++strangers % this.#endpoints.length === 0) {
+          attemptMs += ATTEMPT_MS;
+        }
       }
       throw new UnreachableError(timeoutMs, this.failures);
     } finally {
@@ -183,13 +195,19 @@ export class Connection {
   }
 
   /** A linearizable request that any user may send. */
-  async probe(): Promise<void> {
-    await this.call(TIME_TO_LIVE, { id: '0' });
+  async probe(signal?: Signal): Promise<void> {
+    await this.call(TIME_TO_LIVE, { id: '0' }, { signal });
   }
 
-  /** Sets `keysPerLease` before the first lock needs it. */
-  async learnOffer(): Promise<void> {
-    if (this.#ready) await settled(this.#ready.pipeline().opened, ATTEMPT_MS);
+  /** Finds a member, and sets `keysPerLease` before the first lock needs it. */
+  async establish(signal?: Signal): Promise<void> {
+    await this.probe(signal);
+    if (this.#ready) await settled(this.#ready.pipeline().opened, ATTEMPT_MS, signal);
+    this.isEstablished = true;
+  }
+
+  afterNextAnswer(callback: () => void): void {
+    this.#onAnswer.push(callback);
   }
 
   /** The session to use. Undefined if the member failed during the login: ask again. */
@@ -203,6 +221,8 @@ export class Connection {
     this.#answeredAt = clock.now();
     this.#failuresInARow = 0;
     this.#failures.clear();
+    this.isConnected = !this.isClosed;
+    while (this.#onAnswer.length > 0) this.#onAnswer.pop()!();
   }
 
   canLogInAgain(failure: Pick<Failure, 'details'>): boolean {
@@ -221,6 +241,7 @@ export class Connection {
       this.#failures.set(session.address, why);
     }
     this.#failuresInARow += 1;
+    this.isConnected = false;
     // A member delays its refusal, so silence may be one too.
     const mayBeRefusal = needsLogin(failure) || why === SILENCE.details;
     this.#refusedSecret = mayBeRefusal ? this.#token : undefined;
@@ -244,6 +265,7 @@ export class Connection {
   }
 
   close(): void {
+    this.isConnected = false;
     this.#ready = undefined;
     this.#closing.abort(new ClientClosedError());
     for (const session of this.#sessions) session.close();
@@ -264,7 +286,8 @@ export class Connection {
     });
     this.#sessions.add(session);
     if (this.#user !== undefined && this.#token === undefined) {
-      const limitMs = ATTEMPT_MS * Math.min(2 + this.#failuresInARow, 5);
+      const rounds = Math.floor(this.#failuresInARow / this.#endpoints.length);
+      const limitMs = ATTEMPT_MS * Math.min(2 + rounds, 5);
       const outcome = await session.call(LOGIN, this.#user, limitMs);
       if ('reply' in outcome) this.#token = outcome.reply.token;
       else if (outcome.failure.details.endsWith('authentication is not enabled')) this.#token = '';

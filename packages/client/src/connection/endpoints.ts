@@ -24,8 +24,7 @@ const ENDPOINT = /^(?:(https?):\/\/)?([\w.-]+|\[[\da-f:.]+\])(?::(\d+))?\/?$/i;
 export function endpointsOf({ endpoints = '127.0.0.1:2379', tls }: ConnectOptions): Endpoint[] {
   const texts = [endpoints]
     .flat()
-    .flatMap((each) => checkText('An endpoint', each).split(','))
-    .map((text) => text.trim())
+    .flatMap((each) => checkText('An endpoint', each).split(/[\s,]/))
     .filter((text) => text !== '');
   if (texts.length === 0) throw new TypeError('endpoints is empty; give at least one host:port');
   const tlsOptions = tls === undefined || typeof tls === 'boolean' ? {} : tls;

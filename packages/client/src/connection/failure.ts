@@ -35,8 +35,9 @@ const TRANSIENT = [status.UNAVAILABLE, status.DEADLINE_EXCEEDED, status.CANCELLE
 export const needsLogin = ({ details }: Pick<Failure, 'details'>): boolean =>
   STALE_LOGIN.test(details) || NO_USER.test(details);
 
-export const wasNotProposed = ({ details, isUnsent }: Failure): boolean =>
-  isUnsent ?? NOT_PROPOSED.test(details);
+/** An endpoint that lacks etcd's methods is some other server. */
+export const wasNotProposed = ({ code, details, isUnsent }: Failure): boolean =>
+  isUnsent ?? (code === status.UNIMPLEMENTED || NOT_PROPOSED.test(details));
 
 /** Another member, or a later attempt, may succeed. */
 export const isTransient = (failure: Failure): boolean =>
@@ -57,5 +58,5 @@ export function refusalOf({ details }: Pick<Failure, 'details'>): RefusedError {
   return new RefusedError(NO_USER.test(details) ? details + hint : details);
 }
 
-export const isRefusal = (error: unknown, message: string): boolean =>
+export const isRefusal = (error: unknown, message: string): error is RefusedError =>
   error instanceof RefusedError && error.message === message;

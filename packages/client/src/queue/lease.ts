@@ -151,9 +151,12 @@ export class Lease implements Renewable {
     const revoking = connection
       .call(REVOKE, { id: this.id }, { timeoutMs: REVOKE_MS })
       .catch((error) => {
-        if (!(error instanceof UnreachableError) || this.expiresAt < clock.now()) return;
+        if (!(error instanceof UnreachableError) || !this.isGranted) return;
+        const again = (): void => this.revoke();
         // The program may end during the pause. The lease then expires.
-        clock.setTimeout(() => this.revoke(), RETRY_PAUSE_MS).unref();
+        if (clock.now() <= this.expiresAt) clock.setTimeout(again, RETRY_PAUSE_MS).unref();
+        // A lease does not age while the cluster is down, so its keys may outlast `expiresAt`.
+        else connection.afterNextAnswer(again);
       })
       .finally(() => closers.delete(closer));
     closers.add(closer);

@@ -15,21 +15,24 @@ export class WatchedConfig<T> implements Config<T> {
   #parseError: unknown;
 
   /** Throws what `parse` throws for the first snapshot: there is no good value to keep. */
-  constructor(context: Context, prefix: string, parse: Parse<T>, first: Snapshot) {
+  constructor(context: Context, prefix: string, parse: Parse<T>, first: Snapshot | { initial: T }) {
     const range = prefixRange(prefix);
-    const read = (snapshot: Snapshot): T => parse(keysOf(snapshot, range.key.length));
-    const value = read(first);
-    if (value instanceof Promise) throw new TypeError('parse must not be an async function');
+    const read = (snapshot: Snapshot): T => {
+      const value = parse(keysOf(snapshot, range.key.length));
+      if (value instanceof Promise) throw new TypeError('parse must not be an async function');
+      return value;
+    };
+    const [value, start] = 'initial' in first ? [first.initial] : [read(first), first];
     this.#context = context;
     this.#latest = new Latest<T>(value);
-    this.#revision = first.revision;
-    this.#cache = new KeyCache(context, range, first, (snapshot) => {
+    this.#revision = start?.revision ?? 0;
+    this.#cache = new KeyCache(context, range, start, (snapshot) => {
       try {
         this.#latest.set(read(snapshot));
         this.#revision = snapshot.revision;
         this.#parseError = undefined;
       } catch (error) {
-        this.#parseError = error;
+        this.#parseError = error ?? new Error(`parse threw ${error}`);
       }
     });
     context.closers.add(this.close);

@@ -7,11 +7,11 @@ import { Latest } from '../async/latest.ts';
 import { Limiter } from '../async/limiter.ts';
 import type { Signal } from '../async/trigger.ts';
 import { onAbort } from '../async/wait.ts';
-import { RefusedError } from '../errors.ts';
+import { RefusedError, UnreachableError } from '../errors.ts';
 import { createdAt, hasVersion, type KeyValue, OLDEST_FIRST, RANGE, TXN } from '../etcd.ts';
 import { checkValue, contendersIn, queueOf, WIDER } from '../queue/claim.ts';
 import type { Context } from '../queue/context.ts';
-import { KeyCache, type Snapshot } from '../streams/key-cache.ts';
+import { KeyCache, readSnapshot, type Snapshot } from '../streams/key-cache.ts';
 import { KeyHold } from './hold.ts';
 
 export class LeaderHold extends KeyHold implements Leadership {
@@ -87,6 +87,21 @@ function oldest(name: string, snapshot: Snapshot): Leader | null {
   let first = kvs[0];
   for (const kv of kvs) if (kv.createRevision < first!.createRevision) first = kv;
   return leaderOf(first);
+}
+
+/** Keeps trying while the cluster is unreachable. */
+export async function readQueue(
+  { connection }: Context,
+  name: string,
+  signal: Signal,
+): Promise<Snapshot> {
+  for (;;) {
+    try {
+      return await readSnapshot(connection, queueOf(name), signal);
+    } catch (error) {
+      if (!(error instanceof UnreachableError)) throw error;
+    }
+  }
 }
 
 export async function* followLeaders(

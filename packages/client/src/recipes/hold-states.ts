@@ -32,7 +32,7 @@ export const STATES: Readonly<Record<State, Meaning>> = {
 const EVENTS: Readonly<Record<HoldEvent, Readonly<Record<Kind, State>>>> = {
   close: { work: 'finishing', term: 'signalled', manual: 'signalled' },
   'step-down': { work: 'finishing', term: 'signalled', manual: 'lost' },
-  'grace-over': { work: 'lost', term: 'expiring', manual: 'released' },
+  'grace-over': { work: 'lost', term: 'expiring', manual: 'lost' },
   loss: { work: 'lost', term: 'lost', manual: 'lost' },
   expiry: { work: 'released', term: 'released', manual: 'released' },
   release: { work: 'released', term: 'released', manual: 'released' },

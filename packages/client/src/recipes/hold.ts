@@ -4,7 +4,7 @@ import { clock } from '../async/clock.ts';
 import { waitFor } from '../async/wait.ts';
 import { LockLostError, type LossReason } from '../errors.ts';
 import { createdAt, type Operation, TXN } from '../etcd.ts';
-import type { Context } from '../queue/context.ts';
+import type { Context, Standing } from '../queue/context.ts';
 import { Scope } from '../queue/deadlocks.ts';
 import type { Place } from '../queue/place.ts';
 import type { Report } from '../telemetry/report.ts';
@@ -46,6 +46,7 @@ export class KeyHold implements Hold {
     this.#kind = kind;
     this.#report = report;
     context.closers.add(this.#close);
+    context.unreleased.add(this);
     place.onChange = () => this.#check();
     place.watchAfter(WATCH_AFTER_MS);
     this.#check();
@@ -70,6 +71,12 @@ export class KeyHold implements Hold {
     return Math.max(0, Math.min(this.#expiresAt, this.place.lease.expiresAt) - clock.now());
   }
 
+  get standing(): Standing {
+    this.#check();
+    if (!STATES[this.#state].isValid) return 'overdue';
+    return this.place.claim.kind === 'election' ? 'leading' : 'holding';
+  }
+
   assertHeld(): void {
     this.#check();
     if (!STATES[this.#state].isValid) throw this.#ended.cause!.error();
@@ -87,12 +94,14 @@ export class KeyHold implements Hold {
 
   release(): Promise<void> {
     this.#check();
+    this.context.unreleased.delete(this);
     this.on('release', 'released');
     return this.place.leave();
   }
 
-  [Symbol.asyncDispose](): Promise<void> {
-    return this.release();
+  async [Symbol.asyncDispose](): Promise<void> {
+    await this.release();
+    this.#assertLasted();
   }
 
   async run<T>(work: (hold: Hold) => T | Promise<T>): Promise<T> {
@@ -113,10 +122,14 @@ export class KeyHold implements Hold {
       await this.release();
       scope.close();
     }
-    const ending = this.#ended.cause!;
-    if (ending.reason !== 'released') throw ending.error();
-    if (place.removed !== undefined) throw new LockLostError(place.removed, this.token, 'removed');
+    this.#assertLasted();
     return result;
+  }
+
+  #assertLasted(): void {
+    const [ending, { removed }] = [this.#ended.cause!, this.place];
+    if (ending.reason !== 'released') throw ending.error();
+    if (removed !== undefined) throw new LockLostError(removed, this.token, 'removed');
   }
 
   on(event: HoldEvent, reason: LossReason): void {
@@ -204,9 +217,10 @@ export class KeyHold implements Hold {
     this.#check();
     this.on('close', 'closed');
     if (this.#state === 'released') return;
-    if (this.#state === 'lost') this.#after(this.context.graceMs, 'grace-over', 'closed');
+    // A program may never release a manual hold, or only after `close` has returned.
+    const limitMs = this.#kind === 'manual' ? this.context.graceMs : TIMER_MS_MAX;
     // The timer of this wait keeps the process running.
-    await waitFor(TIMER_MS_MAX, undefined, (wake) => {
+    await waitFor(limitMs, undefined, (wake) => {
       this.#onReleased = wake;
       return [];
     });

@@ -1,27 +1,41 @@
 import type { Leadership } from '../api.ts';
 import { onAbort } from '../async/wait.ts';
-import { ClientClosedError, UnreachableError } from '../errors.ts';
+import { isRefusal } from '../connection/failure.ts';
+import { ClientClosedError, type ClientError, UnreachableError } from '../errors.ts';
+import { NO_SPACE } from '../etcd.ts';
 import type { LeaderHold } from './election.ts';
 
 type Work = (leadership: Leadership) => unknown;
 
+const FULL_PAUSE_MS = 1000;
+
 /** Runs `work` in each term, until it ends by itself, `stop` fires or the client closes. */
 export async function lead(
-  campaign: () => Promise<LeaderHold>,
+  name: string,
+  campaign: (pauseMs: number) => Promise<LeaderHold>,
   work: Work,
   stop: AbortSignal | undefined,
 ): Promise<void> {
+  let obstacle: ClientError | undefined;
   for (;;) {
     let hold: LeaderHold;
     try {
-      hold = await campaign();
+      hold = await campaign(isRefusal(obstacle, NO_SPACE) ? FULL_PAUSE_MS : 0);
     } catch (error) {
       if (stop?.aborted || error instanceof ClientClosedError) return;
-      if (error instanceof UnreachableError) continue;
-      throw error;
+      if (!(error instanceof UnreachableError || isRefusal(error, NO_SPACE))) throw error;
+      if (error.code !== obstacle?.code) warn(name, error);
+      obstacle = error;
+      continue;
     }
+    obstacle = undefined;
     if (await runTerm(hold, work, stop)) return;
   }
+}
+
+function warn(name: string, { message }: ClientError): void {
+  const text = `Cannot campaign for ${JSON.stringify(name)}, and will keep trying: ${message}`;
+  process.emitWarning(text, { code: 'LOCKSTEP_CAMPAIGN' });
 }
 
 /** Returns whether the work ended by itself. After the signal, any error is its way to stop. */

@@ -29,28 +29,30 @@ export class KeyCache {
   readonly #range: KeyRange;
   readonly #onChange: (snapshot: Snapshot) => void;
   readonly #closing = new AbortController();
-  #watch: Watch;
+  #watch: Watch | undefined;
 
+  /** Without `first`, it reads the range itself. */
   constructor(
     { connection, watches }: { connection: Connection; watches: Watches },
     range: KeyRange,
-    first: Snapshot,
+    first: Snapshot | undefined,
     onChange: (snapshot: Snapshot) => void,
   ) {
     this.#connection = connection;
     this.#watches = watches;
     this.#range = range;
     this.#onChange = onChange;
-    this.#watch = this.#follow(first);
+    if (first) this.#watch = this.#follow(first);
+    else void this.#readAgain(undefined);
   }
 
   get isConnected(): boolean {
-    return this.#watch.isConnected && !this.#closing.signal.aborted;
+    return this.#watch?.isConnected === true && !this.#closing.signal.aborted;
   }
 
   close(): void {
     this.#closing.abort(null);
-    this.#watch.cancel();
+    this.#watch?.cancel();
   }
 
   #follow({ kvs, revision }: Snapshot): Watch {

@@ -59,6 +59,11 @@ export class Renewals {
     if (this.#leases.size === 0) this.#stream.stop();
   }
 
+  /** A lease that is left to expire may still wait for an answer. */
+  stop(): void {
+    for (const lease of this.#leases) this.forget(lease);
+  }
+
   #send(id: string): void {
     if (!this.#stream.isOpen || this.#sentAt.has(id)) return;
     this.#sentAt.set(id, clock.now());
