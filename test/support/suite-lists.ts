@@ -102,6 +102,7 @@ export const LONG_ONLY: readonly string[] = inTest(
   'interop/holders/day/redisson-renewal',
   'interop/clients/faults',
   'interop/clients/install',
+  'interop/clients/script-hosts/script-hosts',
   'interop/matrix-tenants',
   'interop/neighbours/all-noises',
   'interop/patroni',

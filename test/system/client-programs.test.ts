@@ -232,6 +232,14 @@ describe.runIf(process.platform === 'linux')('lockstep elect', () => {
     expect(await member.queue('cut')).toHaveLength(1);
   });
 
+  it('campaigns on while the cluster is full', async () => {
+    await member.setFull(true);
+    const run = elect(member.address, 'full', '--', 'sh', '-c', 'exit 7');
+    await Promise.race([run.prints(/space exceeded. Still trying/), run.exit]);
+    await member.setFull(false);
+    expect(await run.exit).toBe(7);
+  });
+
   it("resigns and passes on the command's exit code", async () => {
     const run = elect(member.address, 'exits', '--', 'sh', '-c', 'exit 7');
     expect(await run.exit).toBe(7);

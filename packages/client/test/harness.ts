@@ -3,7 +3,8 @@ import { submitted } from '@lockstep/replica';
 import { encodeRaiseFeatureLevel, FEATURE_LEVEL } from '@lockstep/state-machine';
 import { afterAll, afterEach, beforeAll } from 'vitest';
 import { Relay } from '../../../test/support/relay.ts';
-import { KV } from '../../adapter-etcd/src/wire/api.ts';
+import { AlarmRequest_AlarmAction as Action, AlarmType } from '../../adapter-etcd/src/gen/rpc.ts';
+import { KV, MAINTENANCE } from '../../adapter-etcd/src/wire/api.ts';
 import { EtcdFixture } from '../../adapter-etcd/test/etcd-fixture.ts';
 import { type Client, type ConnectOptions, connect } from '../src/index.ts';
 
@@ -100,6 +101,13 @@ export function useMember(
     put: (key: string, value: string) =>
       member.server.call(KV.put, { key: b(key), value: b(value) }),
     delete: (key: string | Buffer) => member.server.call(KV.deleteRange, { key: Buffer.from(key) }),
+    /** A full member refuses leases and new keys. */
+    setFull: (isFull: boolean) =>
+      member.server.call(MAINTENANCE.alarm, {
+        action: isFull ? Action.ACTIVATE : Action.DEACTIVATE,
+        alarm: AlarmType.NOSPACE,
+        memberID: 0xfeedn,
+      }),
     /** The contenders, oldest first. */
     async queue(name: string) {
       const range = { key: b(`${name}/`), rangeEnd: b(`${name}0`) };

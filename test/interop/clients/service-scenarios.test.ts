@@ -4,8 +4,7 @@ import { createServer as createHttpServer } from 'node:http';
 import { createServer as createHttp2Server, type OutgoingHttpHeaders } from 'node:http2';
 import type { AddressInfo, Server } from 'node:net';
 import { describe, expect, it, onTestFinished } from 'vitest';
-import { AlarmRequest_AlarmAction as Action, AlarmType } from '../../../packages/adapter-etcd/src/gen/rpc.ts';
-import { KV, LEASE, MAINTENANCE } from '../../../packages/adapter-etcd/src/wire/api.ts';
+import { KV, LEASE } from '../../../packages/adapter-etcd/src/wire/api.ts';
 import { Connection } from '../../../packages/client/src/connection/connection.ts';
 import { KEEP_ALIVE } from '../../../packages/client/src/etcd.ts';
 import { b, LONG, useMember } from '../../../packages/client/test/harness.ts';
@@ -119,12 +118,10 @@ describe.each(LANGUAGES)('$language', ({ command, has }) => {
   });
 
   it('campaigns on while the cluster is full, and logs why', async () => {
-    const alarm = (action: Action) =>
-      member.server.call(MAINTENANCE.alarm, { action, memberID: 0xfeedn, alarm: AlarmType.NOSPACE });
     const client = await connect();
     const call = client.lead();
     await call.holds();
-    await alarm(Action.ACTIVATE);
+    await member.setFull(true);
     try {
       await revoke(name);
       await call.reaches({ flags: 'stopping signal' });
@@ -132,7 +129,7 @@ describe.each(LANGUAGES)('$language', ({ command, has }) => {
       await expect.poll(async () => (await telemetry()).logs).toMatch('space exceeded');
       await client.lock().reaches({ outcome: 'RefusedError' });
     } finally {
-      await alarm(Action.DEACTIVATE);
+      await member.setFull(false);
     }
     await call.holds(2);
   });

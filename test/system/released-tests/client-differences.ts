@@ -10,6 +10,21 @@ const because = (why: string, releases: string[], ...rows: Row[]): Difference[] 
 
 export const CLIENT_DIFFERENCES: readonly Difference[] = [
   ...because(
+    'A close leaves a hold that the program has not released to expire.',
+    ['0.10.0'],
+    [
+      'closing',
+      'does not wait for ever for a release, or for work',
+      'to deeply equal [ true, [] ]',
+    ],
+    ['failures', 'renews many holds on one stream', 'to match object { count: +0 }'],
+    [
+      'locks',
+      'close cancels waits, and releases only after the work has stopped',
+      'equal [ [], [] ]',
+    ],
+  ),
+  ...because(
     "withLock's signal fires after the grace, and the result then does not count.",
     ['0.6.0'],
     ['closing', 'work that finishes after a close can read, write and succeed', 'was closed'],

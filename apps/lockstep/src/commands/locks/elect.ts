@@ -1,5 +1,6 @@
 import { hostname } from 'node:os';
-import { UnreachableError } from '@lockstep/client';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { RefusedError, UnreachableError } from '@lockstep/client';
 import { printable } from '@lockstep/model';
 import { connectWith, type EtcdFlags } from '../../client/etcd-client.ts';
 import { printJson } from '../../client/output.ts';
@@ -14,6 +15,11 @@ export interface ElectFlags extends EtcdFlags {
   readonly value?: string;
   readonly once?: true;
 }
+
+const FULL_PAUSE_MS = 1000;
+
+const isFull = (error: unknown): error is RefusedError =>
+  error instanceof RefusedError && error.message.includes('database space exceeded');
 
 const say = (text: string): void => console.error(`lockstep elect: ${printable(text)}`);
 
@@ -32,13 +38,19 @@ export async function runElected(
   let term: HeldJob | undefined;
   catchSignals((caught) => (term ? term.job.forward(caught) : interruption.abort(caught)));
   const options = { ttl, margin: marginOf(ttl), signal };
+  let wasFull = false;
   try {
     while (!signal.aborted) {
-      const leadership = await client.campaign(name, value, options).catch((error) => {
+      const leadership = await client.campaign(name, value, options).catch(async (error) => {
         if (error instanceof UnreachableError) say(`${error.message} Still trying.`);
-        else if (!signal.aborted) throw error;
+        else if (isFull(error)) {
+          if (!wasFull) say(`${error.message}. Still trying.`);
+          wasFull = true;
+          await sleep(FULL_PAUSE_MS);
+        } else if (!signal.aborted) throw error;
       });
       if (!leadership) continue;
+      wasFull = false;
       say(`leading '${name}' with token ${leadership.token}`);
       term = new HeldJob(leadership, command, ttl, say);
       const code = await term.run();
