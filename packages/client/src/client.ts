@@ -68,7 +68,7 @@ export function connect(options: ConnectOptions = {}): Promise<Client> {
   return connectThrough(undefined, options);
 }
 
-/** Only checks the options, so a program can start while the cluster is down. It connects on use. */
+/** Connects on first use, so a program can start while the cluster is down. */
 export function createClient(options: ConnectOptions = {}): Client {
   return new EtcdClient(new Connection(options), options);
 }
@@ -91,7 +91,7 @@ export async function connectThrough(
 class EtcdClient implements Client {
   readonly #context: QueueContext;
   readonly #workKind: Kind;
-  /** Cancels reads and writes of keys. They end last, because work that is finishing may need them. */
+  /** Cancels reads and writes of keys. They end last: work that is finishing may need them. */
   readonly #reads: Context['closers'] = new Set();
   #isClosed = false;
   #probing: Promise<void> | undefined;
