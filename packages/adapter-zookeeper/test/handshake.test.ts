@@ -83,6 +83,19 @@ describe('handshake', () => {
     expect(slow.closed).toBe('destroy');
   });
 
+  test.each(['new', 'resumed'])('of a %s session ends soon after the majority is lost', (kind) => {
+    const { sessionId, password } = client.answer!;
+    const moved = world.dial();
+    moved.bytes(
+      connectFrame({ timeoutMs: 6000, ...(kind === 'resumed' && { sessionId, password }) }),
+    );
+    world.replica.setContact(false);
+    world.time.advance(800);
+    expect(moved.closed).toBeUndefined();
+    world.time.advance(400);
+    expect(moved.closed).toBe('destroy');
+  });
+
   test('a session whose client left before it was told is closed again', () => {
     const gone = world.dial();
     gone.bytes(connectFrame());

@@ -52,6 +52,8 @@ const clampTimeout = (askedMs: number, settings: ServerSettings): number =>
  * attaches the session through the log, and replies.
  */
 export class Handshake implements CommandWaiter {
+  /** The session's timeout, while the handshake waits for the log. */
+  pendingTimeoutMs: number | undefined;
   readonly #session: OpeningSession;
   #timeout: Timer;
   #request: ConnectRequest | undefined;
@@ -81,6 +83,7 @@ export class Handshake implements CommandWaiter {
 
   cancel(): void {
     this.#cancelled = true;
+    this.pendingTimeoutMs = undefined;
     this.#timeout.cancel();
   }
 
@@ -125,6 +128,8 @@ export class Handshake implements CommandWaiter {
 
   #submitSoon(): void {
     const { flow, server } = this.#session;
+    if (this.#cancelled) return;
+    this.pendingTimeoutMs = clampTimeout(this.#request!.timeoutMs, server.settings);
     const lease = this.#ownLease();
     const estimate = { dataMs: 0, isByHolder: lease !== undefined };
     // The client is back in time, but after a failover thousands may wait before it. A renewal

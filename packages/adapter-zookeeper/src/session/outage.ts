@@ -4,6 +4,8 @@ import type { ServerSettings } from '../local/settings.ts';
 
 interface PausedSession {
   readonly timeoutMs: number;
+  /** The timeout of the session that it is opening or resuming. */
+  readonly pendingTimeoutMs: number | undefined;
   readonly isOpen: boolean;
   readonly readOnly: boolean;
   resume(): void;
@@ -59,7 +61,8 @@ export class Outage {
 
   #closeImpatient(passedMs: number): void {
     for (const session of this.#server.connections) {
-      if (passedMs >= session.timeoutMs * PATIENCE && isHeld(session)) session.close();
+      const timeoutMs = isHeld(session) ? session.timeoutMs : session.pendingTimeoutMs;
+      if (timeoutMs !== undefined && passedMs >= timeoutMs * PATIENCE) session.close();
     }
   }
 

@@ -113,6 +113,10 @@ export class Session implements Watcher, AclAuthor {
     return this.phase === 'open';
   }
 
+  get pendingTimeoutMs(): number | undefined {
+    return this.#handshake.pendingTimeoutMs;
+  }
+
   get isOver(): boolean {
     return this.phase === 'finished' || this.phase === 'closed';
   }
