@@ -132,6 +132,8 @@ export interface ClientSession extends Subscriber {
   readonly pending: number;
   /** True while it waits in a queue (LOCK ACQUIRE … BLOCK). */
   readonly blocked: boolean;
+  /** The blocking command that has no reply yet. */
+  readonly wait: { readonly hasQueued: boolean } | undefined;
   /** Ends the wait with the timeout reply or an error. Returns false if it is not waiting. */
   leaveQueue(withError: boolean): boolean;
   readonly subscribed: boolean;

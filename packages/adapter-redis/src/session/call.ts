@@ -206,13 +206,28 @@ export class ReadBatch implements ReadIndexWaiter {
 export class CallQueue {
   length = 0;
   head: Call | undefined;
+  /** How many calls have left the queue. */
+  shifted = 0;
   #last: Call | undefined;
+  #unanswered: Call | undefined;
+  #answered = 0;
 
   /** The oldest call without a reply. Earlier calls are finished but not written yet. */
   get unanswered(): Call | undefined {
-    let call = this.head;
-    while (call?.reply !== undefined) call = call.next;
-    return call;
+    this.#passAnswered();
+    return this.#unanswered;
+  }
+
+  /** How many calls precede `unanswered`, including those that have left the queue. */
+  get answered(): number {
+    this.#passAnswered();
+    return this.#answered;
+  }
+
+  #passAnswered(): void {
+    for (; this.#unanswered?.reply !== undefined; this.#answered++) {
+      this.#unanswered = this.#unanswered.next;
+    }
   }
 
   toArray(): Call[] {
@@ -229,10 +244,13 @@ export class CallQueue {
     if (this.#last === undefined) this.head = call;
     else this.#last.next = call;
     this.#last = call;
+    this.#unanswered ??= call;
     this.length++;
   }
 
   shift(): void {
+    this.#passAnswered();
+    this.shifted++;
     const call = this.head!;
     this.head = call.next;
     call.next = undefined;

@@ -31,6 +31,7 @@ import { Estimates } from './estimates.ts';
 import { completedReply, encodeCommand, runLocal } from './held-commands.ts';
 import { HeldRun } from './held-run.ts';
 import type { Cost } from './large-commands.ts';
+import { changesListening, Listening } from './listening.ts';
 import { isLoss, Pipeline } from './pipeline.ts';
 import type { Preconditions } from './preconditions.ts';
 import type { ReadTimes } from './read-queue.ts';
@@ -64,13 +65,12 @@ const mayOpenLease = ({ spec, held }: LoggedCall): boolean =>
 /**
  * Runs one connection's commands. Replies go out in request order. A read waits for a read index,
  * or goes through the log if it follows a pending write. Later requests wait for a command that may
- * block, and an `exclusive` connection command waits for all earlier replies.
+ * block, and an `exclusive` connection command waits for all earlier replies, except those of
+ * listening.ts.
  */
 export class Dispatcher implements CallOwner, ReadQueueOwner, WaitOwner {
   /** The current command changed subscriptions or killed a subscriber on another member. */
   hasAnnounced = false;
-  /** Number of replies that wait until the other members can see such a change. */
-  #withheld = 0;
   #gathered: ReadBatch | undefined;
   #logged = 0;
   #reading = 0;
@@ -85,6 +85,7 @@ export class Dispatcher implements CallOwner, ReadQueueOwner, WaitOwner {
   #isShown = false;
   readonly #reads: ReadQueue;
   readonly #pipeline: Pipeline;
+  readonly #listening: Listening;
   readonly #estimates: Estimates;
   readonly #session: Session;
   readonly #core: RedisServer;
@@ -105,6 +106,9 @@ export class Dispatcher implements CallOwner, ReadQueueOwner, WaitOwner {
     this.#preconditions = parts.preconditions;
     this.#lease = parts.lease;
     this.#estimates = new Estimates(session);
+    this.#listening = new Listening(session, parts.replies, (call, reply) =>
+      this.#complete(call, reply),
+    );
     this.#reads = new ReadQueue(this, session.flow, this.#estimates);
     this.#pipeline = new Pipeline(session, parts.parser);
   }
@@ -194,7 +198,7 @@ export class Dispatcher implements CallOwner, ReadQueueOwner, WaitOwner {
   #start(request: Request): boolean {
     const session = this.#session;
     const size = request.sizeBytes;
-    if (this.#preconditions.awaitsJoining(request)) return false;
+    if (this.#listening.delays(request) || this.#preconditions.awaitsJoining(request)) return false;
     const unwelcome = this.#auth.useCertificate();
     if (unwelcome !== undefined) {
       this.endWith(unwelcome, size);
@@ -234,9 +238,8 @@ export class Dispatcher implements CallOwner, ReadQueueOwner, WaitOwner {
 
   #local(spec: SessionCommand, request: Request, size: number): boolean {
     const session = this.#session;
-    // Subscriptions in a pipeline share one commit.
-    const passed = this.#withheld > 0 && /^[ps]?subscribe$/.test(spec.name) ? this.#withheld : 0;
-    if (spec.exclusive === true && this.#replies.length > passed) return false;
+    if (changesListening(spec)) return this.#listen(spec, request, size);
+    if (spec.exclusive === true && this.#replies.length > 0) return false;
     if (!session.mayRun(spec.name, size)) return false;
     session.lastCommand = spec.name;
     const argv = request.argv();
@@ -246,6 +249,13 @@ export class Dispatcher implements CallOwner, ReadQueueOwner, WaitOwner {
     if (reply === WRONG_PASSWORD) this.#logInAgain(spec, argv, size);
     else this.#answer(spec, reply, size);
     this.#parser.limited = !session.authenticated;
+    return true;
+  }
+
+  #listen(spec: SessionCommand, request: Request, size: number): boolean {
+    if (!this.#listening.hasRoomFor(size) || !this.#session.mayRun(spec.name, size)) return false;
+    this.#session.lastCommand = spec.name;
+    this.#listening.add(new Call(this.#base(spec, size)), request.argv());
     return true;
   }
 
@@ -466,13 +476,14 @@ export class Dispatcher implements CallOwner, ReadQueueOwner, WaitOwner {
       call.isWithheld = true;
       this.#replies.complete(call, reply);
       this.#awaitLease(call);
-      return;
+    } else {
+      // A Sentinel has to work without a quorum.
+      call.isWithheld = this.hasAnnounced && session.mode !== 'sentinel';
+      this.hasAnnounced = false;
+      this.#replies.complete(call, reply);
+      if (call.isWithheld) this.#awaitAnnouncement(call);
     }
-    // A Sentinel has to work without a quorum.
-    call.isWithheld = this.hasAnnounced && session.mode !== 'sentinel';
-    this.hasAnnounced = false;
-    this.#replies.complete(call, reply);
-    if (call.isWithheld) this.#awaitAnnouncement(call);
+    this.#listening.runDue();
   }
 
   #awaitLease(call: Call): void {
@@ -484,9 +495,7 @@ export class Dispatcher implements CallOwner, ReadQueueOwner, WaitOwner {
 
   #awaitAnnouncement(call: Call): void {
     const session = this.#session;
-    this.#withheld++;
     this.#core.announcer.whenKnown((isKnown) => {
-      this.#withheld--;
       call.isWithheld = !isKnown;
       if (isKnown) session.drained();
       else session.destroy();
@@ -519,8 +528,11 @@ export class Dispatcher implements CallOwner, ReadQueueOwner, WaitOwner {
     const reply = outcome.result as Reply;
     if (outcome.revision === 0 && mayBeRefusal(reply))
       noteRefusedAttempt(this.#core.awaited, session, call, reply);
-    if (isQueued(reply)) this.#core.waits.add(call.wait!);
-    else if (this.#hasGivenUp(call) && this.giveBack(call, reply, outcome.revision)) {
+    if (isQueued(reply)) {
+      this.#core.waits.add(call.wait!);
+      // The messages that it has caused must not wait for its reply.
+      this.#replies.pump();
+    } else if (this.#hasGivenUp(call) && this.giveBack(call, reply, outcome.revision)) {
       countLate('departed');
       this.settle(call, replyOf(new LockstepError('HELD_UP'))!);
       // Its later commands may rely on what was given back.
@@ -599,9 +611,11 @@ export class Dispatcher implements CallOwner, ReadQueueOwner, WaitOwner {
       const isLost = isLoss(failure.code) && (call instanceof LoggedCall || call.spec.watches);
       if (isLost) this.#pipeline.withholdAfterFreeze(call);
       this.#replies.complete(call, isLost ? this.#pipeline.errorFor(reply) : reply);
+      if (isLost) this.#listening.fail(call.reply!);
       if (isLost) this.#pipeline.lost(call);
     }
     if (reply === undefined) session.destroy();
+    this.#listening.runDue();
     session.proceed();
   }
 

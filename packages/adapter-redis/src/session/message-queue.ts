@@ -8,6 +8,8 @@ interface Entry {
   readonly message: Message;
   readonly protocol: Protocol;
   readonly bytes: number;
+  /** How many of the connection's replies precede it. */
+  readonly after: number;
   next: Entry | undefined;
 }
 
@@ -24,22 +26,19 @@ export class MessageQueue {
     return this.#first === undefined;
   }
 
-  push(message: Message, protocol: Protocol, bytes: number): void {
-    const entry = { message, protocol, bytes: bytes + ENTRY_BYTES, next: undefined };
-    this.#link(entry, entry, entry.bytes);
+  push(message: Message, protocol: Protocol, bytes: number, after = 0): void {
+    const entry = { message, protocol, bytes: bytes + ENTRY_BYTES, after, next: undefined };
+    this.#link(entry);
   }
 
-  /** Moves all messages of `other` to the end of this queue. */
-  takeFrom(other: MessageQueue): void {
-    if (other.#first === undefined) return;
-    this.#link(other.#first, other.#last!, other.bytes);
-    other.#first = other.#last = undefined;
-    other.bytes = 0;
+  /** Moves the messages of `other` that are due once so many replies are written. */
+  takeFrom(other: MessageQueue, replies = Number.POSITIVE_INFINITY): void {
+    while (other.#first !== undefined && other.#first.after <= replies) this.#link(other.#shift());
   }
 
   /** Encodes the first message, or takes one step of its matching. */
   writeNext(output: ReplyWriter): void {
-    const { message, protocol, bytes, next } = this.#first!;
+    const { message, protocol } = this.#first!;
     if (message.kind !== 'matching') output.write(message, protocol);
     else {
       const { done, value } = message.steps.next();
@@ -48,15 +47,22 @@ export class MessageQueue {
         return;
       }
     }
-    this.bytes -= bytes;
-    this.#first = next;
-    if (next === undefined) this.#last = undefined;
+    this.#shift();
   }
 
-  #link(first: Entry, last: Entry, bytes: number): void {
-    if (this.#last === undefined) this.#first = first;
-    else this.#last.next = first;
-    this.#last = last;
-    this.bytes += bytes;
+  #shift(): Entry {
+    const entry = this.#first!;
+    this.bytes -= entry.bytes;
+    this.#first = entry.next;
+    if (entry.next === undefined) this.#last = undefined;
+    entry.next = undefined;
+    return entry;
+  }
+
+  #link(entry: Entry): void {
+    if (this.#last === undefined) this.#first = entry;
+    else this.#last.next = entry;
+    this.#last = entry;
+    this.bytes += entry.bytes;
   }
 }

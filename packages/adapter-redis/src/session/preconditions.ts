@@ -1,5 +1,7 @@
 import { readIndex } from '@lockstep/replica';
+import { encodeReleaseWaiter } from '@lockstep/state-machine';
 import type { ClientSession, SessionCommand } from '../local/client-session.ts';
+import { maySee } from '../local/session-options.ts';
 import type { Request } from '../wire/codec.ts';
 import { replyOf } from '../wire/errors.ts';
 import type { Reply } from '../wire/reply.ts';
@@ -22,7 +24,7 @@ export class Preconditions {
   isWaiting = false;
   /** The request's reply, if its read index failed. */
   failure: Reply | undefined;
-  #hasAskedReadIndex = false;
+  #hasWaited = false;
   readonly #session: WaitingSession;
   readonly #core: RedisServer;
 
@@ -32,22 +34,22 @@ export class Preconditions {
   }
 
   started(): void {
-    this.#hasAskedReadIndex = false;
+    this.#hasWaited = false;
     this.failure = undefined;
   }
 
   /** A new member's empty state has no users and an old feature level: it cannot judge requests. */
   awaitsJoining(request: Request): boolean {
     const { replica } = this.#core.context;
-    if (replica.joined !== false || this.#hasAskedReadIndex) return false;
+    if (replica.joined !== false || this.#hasWaited) return false;
     if (PROBES.test(request.argument(0))) return false;
     this.isWaiting = true;
     readIndex(replica, {
-      reached: () => this.#afterReadIndex(),
+      reached: () => this.#afterWaiting(),
       failed: (failure) => {
         const reply = replyOf(failure);
         if (reply === undefined) this.#session.destroy();
-        else this.#afterReadIndex(reply);
+        else this.#afterWaiting(reply);
       },
     });
     return true;
@@ -57,11 +59,12 @@ export class Preconditions {
   delays(spec: SessionCommand, request: Request): boolean {
     if (this.#isPaused(spec, request)) return true;
     if (spec.name === 'exec' && this.#awaitsWatchedKeys()) return true;
+    if (spec.name === 'client|unblock') return this.#awaitsBlocking(request);
     return this.#awaitsSubscribers(spec);
   }
 
-  #afterReadIndex(failure?: Reply): void {
-    this.#hasAskedReadIndex = true;
+  #afterWaiting(failure?: Reply): void {
+    this.#hasWaited = true;
     this.failure = failure;
     this.#session.resume();
   }
@@ -85,11 +88,25 @@ export class Preconditions {
     return this.isWaiting;
   }
 
+  /** CLIENT UNBLOCK waits until the log has queued or answered the command that it is to end. */
+  #awaitsBlocking(request: Request): boolean {
+    const session = this.#session;
+    const other = this.#core.context.sessions.get(Number(request.argument(2)));
+    if (this.#hasWaited || !maySee(session, other) || other.wait?.hasQueued !== false) return false;
+    // This changes nothing, and is applied after all earlier commands of this member.
+    const marker = encodeReleaseWaiter(0);
+    if (!session.maySubmit('redis unblock', marker.length)) return true;
+    this.isWaiting = true;
+    const done = (): void => this.#afterWaiting();
+    session.flow.submit(marker, { applied: done, failed: done });
+    return true;
+  }
+
   /** Delays a reply about subscribers until this member has every confirmed subscription. */
   #awaitsSubscribers(spec: SessionCommand): boolean {
     const { open } = this.#session.multi;
     if (spec.seesSubscribers === undefined && open === undefined) return false;
-    if (this.#hasAskedReadIndex || (open !== undefined && spec.name !== 'exec')) return false;
+    if (this.#hasWaited || (open !== undefined && spec.name !== 'exec')) return false;
     const { announcer, context } = this.#core;
     const wants = (open?.held ?? [{ spec }]).map((one) => one.spec.seesSubscribers);
     const isNeeded = wants.includes('always');
@@ -97,12 +114,12 @@ export class Preconditions {
     if (!isNeeded && !(isPossible && wants.includes('if-possible'))) return false;
     this.isWaiting = true;
     announcer.whenCurrent({
-      reached: () => this.#afterReadIndex(),
+      reached: () => this.#afterWaiting(),
       failed: (failure) => {
         const reply = replyOf(failure);
-        if (!isNeeded) this.#afterReadIndex();
+        if (!isNeeded) this.#afterWaiting();
         else if (reply === undefined || open !== undefined) this.#session.destroy();
-        else this.#afterReadIndex(reply);
+        else this.#afterWaiting(reply);
       },
     });
     return true;

@@ -55,7 +55,7 @@ export class ReplyQueue {
   readonly #flow: Flow;
   /** Messages that precede all unwritten replies. */
   readonly #due = new MessageQueue();
-  /** Messages that follow the finished replies. */
+  /** Messages that wait for the replies which were finished before them. */
   readonly #deferred = new MessageQueue();
   /** The flow has a task that writes. Nothing else writes replies meanwhile. */
   #isScheduled = false;
@@ -88,7 +88,7 @@ export class ReplyQueue {
   }
 
   /** True if a finished reply is unwritten: the client is not reading, or it is withheld. */
-  get isBehind(): boolean {
+  get #isBehind(): boolean {
     return this.#calls.head?.reply !== undefined;
   }
 
@@ -147,7 +147,7 @@ export class ReplyQueue {
       }
       this.#write(head);
     }
-    if (!this.isBehind) this.#due.takeFrom(this.#deferred);
+    if (!this.#isBehind) this.#due.takeFrom(this.#deferred);
     if (!this.#due.isEmpty && !this.#isFull()) this.#schedule();
     if (this.#output.length > 0 || this.#ending) this.#postFlush();
   }
@@ -166,6 +166,7 @@ export class ReplyQueue {
     if (isError(reply)) this.#statistics.errors++;
     this.#owner.answered(head, reply);
     if (!head.silent || isMessage(reply)) this.#output.write(reply, this.#owner.protocol);
+    this.#due.takeFrom(this.#deferred, this.#calls.shifted);
   }
 
   #schedule(): void {
@@ -181,7 +182,7 @@ export class ReplyQueue {
       this.#flush();
       return true;
     }
-    if (!this.isBehind && !this.#owner.isAuthor) this.#due.takeFrom(this.#deferred);
+    if (!this.#isBehind && !this.#owner.isAuthor) this.#due.takeFrom(this.#deferred);
     const head = this.#writable;
     if (head !== undefined) {
       const bytes = replyBytes(head.reply!);
@@ -215,14 +216,18 @@ export class ReplyQueue {
     return full;
   }
 
-  /** Writes an out-of-band message. `afterReply` defers it until finished replies are written. */
-  message(message: Message, afterReply: boolean): void {
+  /**
+   * Writes an out-of-band message after the finished replies, and after the reply of the command
+   * that has caused it. It precedes all later replies. With `ahead`, it waits for none.
+   */
+  message(message: Message, ahead: boolean): void {
     const { protocol } = this.#owner;
     const isMatched = message.kind !== 'matching';
     const bytes = isMatched ? replyBytes(message) : message.bytes;
     countWork(WORK.event);
     this.#hasMessages = true;
-    if (afterReply) this.#deferred.push(message, protocol, bytes);
+    const after = ahead ? 0 : this.#calls.answered + Number(this.#owner.isAuthor);
+    if (after > this.#calls.shifted) this.#deferred.push(message, protocol, bytes, after);
     else if (isMatched && bytes <= SMALL_BYTES_MAX && this.#due.isEmpty) {
       this.#output.write(message, protocol);
       this.#postFlush();

@@ -413,7 +413,7 @@ export class Session implements ClientSession, Consumer {
     if (this.closed) return;
     // As in newer Redis versions, a command's sender gets the reply before the messages it caused.
     // An invalidation must not overtake the reply that it invalidates.
-    this.#replies.message(message, !ahead && (this.#replies.isBehind || this.isAuthor));
+    this.#replies.message(message, ahead);
     this.#core.backlogs.grew(this);
   }
 
