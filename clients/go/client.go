@@ -16,8 +16,11 @@ import (
 type Client struct {
 	connection *connection
 	leases     *leasePool
-	// The contenders whose keys exist, by token.
+	// The contenders for one lock whose keys exist, by token.
 	contenders sync.Map
+	// The holds that the program has not released.
+	holds       sync.Map
+	startProbes sync.Once
 	// It ends with the call of Close. Holders can use the connection until they have finished.
 	open       context.Context
 	startClose context.CancelCauseFunc
@@ -30,8 +33,8 @@ type Client struct {
 // Work runs under a hold. Its context is cancelled when the caller's is, or when the hold's is.
 type Work func(ctx context.Context, hold *Hold) error
 
-// Connect returns a client once a member with a quorum has answered. The context limits only that.
-func Connect(ctx context.Context, options Options) (*Client, error) {
+// New returns a client at once, even while the cluster is down. It connects on first use.
+func New(options Options) (*Client, error) {
 	if err := options.complete(); err != nil {
 		return nil, err
 	}
@@ -40,40 +43,65 @@ func Connect(ctx context.Context, options Options) (*Client, error) {
 		return nil, err
 	}
 	connection := newConnection(options, endpoints)
-	if err := connection.probe(ctx); err != nil {
-		connection.close()
-		return nil, err
-	}
 	c := &Client{connection: connection, closed: make(chan struct{}),
 		leases: &leasePool{connection: connection, newest: map[terms]*lease{}}}
 	c.open, c.startClose = context.WithCancelCause(context.Background())
 	return c, nil
 }
 
+// Connect returns a client once a member with a quorum has answered. The context limits only that.
+func Connect(ctx context.Context, options Options) (*Client, error) {
+	c, err := New(options)
+	if err != nil {
+		return nil, err
+	}
+	if err := c.connection.probe(ctx); err != nil {
+		c.Close()
+		return nil, err
+	}
+	return c, nil
+}
+
 // WithLock waits for the lock, calls work, and releases the lock. It returns nil only if work has
 // returned nil and the hold has lasted until then. Locks are not re-entrant.
 func (c *Client) WithLock(ctx context.Context, name string, work Work, options ...LockOption) error {
-	claim, err := newClaim(name, options)
+	return c.WithLocks(ctx, []string{name}, work, options...)
+}
+
+// WithLocks is like [Client.WithLock] for up to 40 names. It takes all or none, as one hold with one
+// token. Callers cannot deadlock, in whatever order they list the names.
+func (c *Client) WithLocks(ctx context.Context, names []string, work Work, options ...LockOption) error {
+	claim, err := newClaim(options, names...)
 	if err != nil {
 		return err
-	} else if work == nil {
-		return invalid("work is nil")
 	}
-	ctx, hold, err := c.acquire(ctx, claim, false)
+	return c.with(ctx, claim, work)
+}
+
+// WithSemaphore is like [Client.WithLock] for one of so many permits. All callers must pass the same
+// number. Holders have different tokens, so protect their writes with [Hold.Commit].
+func (c *Client) WithSemaphore(ctx context.Context, name string, permits int, work Work, options ...LockOption) error {
+	claim, err := newSemaphoreClaim(options, name, permits)
 	if err != nil {
 		return err
 	}
-	failure, loss := hold.run(ctx, work)
-	if loss == nil {
-		return failure
-	}
-	return errors.Join(loss, failure)
+	return c.with(ctx, claim, work)
 }
 
 // Lock waits for the lock. Waiters are served in order of arrival. The context ends only the wait:
 // the lock is renewed until [Hold.Release].
 func (c *Client) Lock(ctx context.Context, name string, options ...LockOption) (*Hold, error) {
-	claim, err := newClaim(name, options)
+	claim, err := newClaim(options, name)
+	if err != nil {
+		return nil, err
+	}
+	_, hold, err := c.acquire(ctx, claim, true)
+	return hold, err
+}
+
+// Semaphore is like [Client.Lock] for one of so many permits.
+func (c *Client) Semaphore(ctx context.Context, name string, permits int, options ...LockOption) (*Hold, error) {
+	claim, err := newSemaphoreClaim(options, name, permits)
 	if err != nil {
 		return nil, err
 	}
@@ -84,18 +112,6 @@ func (c *Client) Lock(ctx context.Context, name string, options ...LockOption) (
 // TryLock is like [Client.Lock], but returns [ErrBusy] if the lock is taken.
 func (c *Client) TryLock(ctx context.Context, name string, options ...LockOption) (*Hold, error) {
 	return c.Lock(ctx, name, append(options[:len(options):len(options)], WithWait(0))...)
-}
-
-// Get returns a key's value from a linearizable read, and whether the key exists.
-func (c *Client) Get(ctx context.Context, key string) (value []byte, exists bool, err error) {
-	if err := checkText("the key", key); err != nil {
-		return nil, false, err
-	}
-	read, err := c.connection.run(ctx, getOp([]byte(key)))
-	if err != nil || len(read.keys(0)) == 0 {
-		return nil, false, err
-	}
-	return read.keys(0)[0].Value, true, nil
 }
 
 // Close ends all waits, and asks the holders to finish. It waits for their releases, but not much
@@ -119,6 +135,21 @@ func (c *Client) Close() error {
 	return nil
 }
 
+func (c *Client) with(ctx context.Context, claim claim, work Work) error {
+	if work == nil {
+		return invalid("work is nil")
+	}
+	ctx, hold, err := c.acquire(ctx, claim, false)
+	if err != nil {
+		return err
+	}
+	failure, loss := hold.run(ctx, work)
+	if loss == nil {
+		return failure
+	}
+	return errors.Join(loss, failure)
+}
+
 // acquire also returns the context for the work, which has the hold's span.
 func (c *Client) acquire(ctx context.Context, claim claim, isManual bool) (context.Context, *Hold, error) {
 	c.mu.Lock()
@@ -137,10 +168,11 @@ func (c *Client) acquire(ctx context.Context, claim claim, isManual bool) (conte
 		go func() { k.leave(); left(); c.running.Done() }()
 		<-leaving.Done()
 		report.gaveUp(err)
-		return nil, nil, fmt.Errorf("waiting for %q: %w", claim.name, err)
+		return nil, nil, fmt.Errorf("waiting for %q: %w", claim.title(), err)
 	}
 	ctx = report.granted(k.token, isManual || claim.isTerm)
 	hold := newHold(ctx, k, report)
+	c.holds.Store(hold, nil)
 	go func() { hold.keep(); c.running.Done() }()
 	return ctx, hold, nil
 }
@@ -155,7 +187,7 @@ func (c *Client) wait(ctx context.Context, claim claim) (*contender, error) {
 		limit = min(limit, claim.wait)
 	}
 	for giveUpAt := time.Now().Add(limit); ; {
-		k := &contender{client: c, claim: claim, limit: 2, handOver: make(chan answer, 1)}
+		k := &contender{client: c, claim: claim, limit: int64(claim.depth()) + 1, handOver: make(chan answer, 1)}
 		err := k.acquire(ctx, giveUpAt)
 		if err == nil && ctx.Err() != nil {
 			err = cancellation(ctx)

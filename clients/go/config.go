@@ -4,14 +4,11 @@ import (
 	"bytes"
 	"cmp"
 	"context"
-	"errors"
+	"fmt"
 	"iter"
 	"log/slog"
 	"maps"
 	"sync"
-
-	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
-	"go.etcd.io/etcd/api/v3/mvccpb"
 )
 
 // A Config is the keys under a prefix as one value that stays current. It never shows half of a
@@ -37,27 +34,44 @@ type Config[T any] struct {
 // is closed. The context limits only the first read.
 //
 // parse makes the value from the keys, whose names lack the prefix. If its first call fails, so does
-// WatchConfig. Later calls run in the background, and an error there keeps the last value.
+// WatchConfig. Later calls run in the background, and an error or a panic there keeps the last value.
 func WatchConfig[T any](ctx context.Context, client *Client, prefix string, parse func(map[string][]byte) (T, error)) (*Config[T], error) {
-	switch err := checkText("the prefix", prefix); {
-	case err != nil:
-		return nil, err
-	case parse == nil:
-		return nil, invalid("parse is nil")
-	case client.open.Err() != nil:
-		return nil, ErrClosed
-	}
-	c := &Config[T]{connection: client.connection, prefix: prefix, parse: parse, isConnected: true,
-		replaced: make(chan struct{})}
-	first, err := c.connection.run(ctx, rangeOp(prefixRange(prefix)))
-	if err == nil {
-		err = c.publish(c.keysIn(first), first.revision())
-	}
+	var none T
+	c, err := newConfig(client, prefix, none, parse)
 	if err != nil {
 		return nil, err
 	}
-	c.open, c.close = context.WithCancel(client.open)
+	first, err := c.connection.run(ctx, rangeOp(prefixRange(prefix)))
+	if err == nil {
+		err = c.publish(c.valuesIn(snapshotOf(first)), first.revision())
+	}
+	if err != nil {
+		c.close()
+		return nil, err
+	}
+	c.isConnected = true
 	go c.follow(first)
+	return c, nil
+}
+
+// WatchConfigFrom is like [WatchConfig], but returns at once, even while the cluster is down. Until
+// the keys have been read and parsed, the value is initial, and the revision is 0.
+func WatchConfigFrom[T any](client *Client, prefix string, initial T, parse func(map[string][]byte) (T, error)) (*Config[T], error) {
+	c, err := newConfig(client, prefix, initial, parse)
+	if err == nil {
+		go c.follow(answer{})
+	}
+	return c, err
+}
+
+func newConfig[T any](client *Client, prefix string, initial T, parse func(map[string][]byte) (T, error)) (*Config[T], error) {
+	if err := cmp.Or(checkText("the prefix", prefix), context.Cause(client.open)); err != nil {
+		return nil, err
+	} else if parse == nil {
+		return nil, invalid("parse is nil")
+	}
+	c := &Config[T]{connection: client.connection, prefix: prefix, parse: parse, value: initial, replaced: make(chan struct{})}
+	c.open, c.close = context.WithCancel(client.open)
 	return c, nil
 }
 
@@ -118,74 +132,32 @@ func (c *Config[T]) Close() error {
 	return nil
 }
 
-func (c *Config[T]) follow(read answer) {
-	c.connection.addListeners(1)
-	defer c.connection.addListeners(-1)
-	for err := error(nil); ; {
+func (c *Config[T]) follow(first answer) {
+	for newest, err := range c.connection.follow(c.open, c.prefix, first) {
 		if err == nil {
-			err = c.watch(read)
-		}
-		if errors.Is(err, errLeft) || c.open.Err() != nil {
-			err = nil
+			c.update(c.valuesIn(newest), newest.revision)
 		}
 		c.mu.Lock()
-		c.isConnected, c.readErr = false, err
-		c.mu.Unlock()
-		if !sleep(c.open, pause) {
-			return
+		if c.isConnected, c.readErr = err == nil, err; err == errLeft {
+			c.readErr = nil
 		}
-		read, err = c.connection.run(c.open, rangeOp(prefixRange(c.prefix)))
+		c.mu.Unlock()
 	}
 }
 
-// watch publishes a read and the changes after it. While parse runs, the changes add up.
-func (c *Config[T]) watch(read answer) error {
-	watching, end := context.WithCancelCause(c.open)
-	defer end(nil)
-	keys, revision, changed := c.keysIn(read), read.revision(), make(chan struct{}, 1)
-	all := prefixRange(c.prefix)
-	defer read.session.watch(all.Key, all.RangeEnd, revision, func(reply *pb.WatchResponse, err error) {
-		c.mu.Lock()
-		defer c.mu.Unlock()
-		if err != nil {
-			end(err)
-		}
-		if watching.Err() != nil {
-			return
-		}
-		c.isConnected, c.readErr = true, nil
-		for _, event := range reply.Events {
-			name := string(event.Kv.Key[len(c.prefix):])
-			keys[name], revision = event.Kv.Value, event.Kv.ModRevision
-			if event.Type == mvccpb.Event_DELETE {
-				delete(keys, name)
-			}
-		}
-		poke(changed)
-	})()
-	for watching.Err() == nil {
-		c.mu.Lock()
-		newest, at := maps.Clone(keys), revision
-		c.mu.Unlock()
-		if !maps.EqualFunc(newest, c.parsed, bytes.Equal) && c.publish(newest, at) != nil {
-			c.connection.log(slog.LevelWarn, "config", "Keeping the last value, because parse has failed",
-				"name", c.prefix, "revision", at)
-		}
-		select {
-		case <-changed:
-		case <-watching.Done():
-		}
+func (c *Config[T]) update(keys map[string][]byte, revision int64) {
+	if c.parsed != nil && maps.EqualFunc(keys, c.parsed, bytes.Equal) {
+		return
 	}
-	return context.Cause(watching)
+	if c.publish(keys, revision) != nil {
+		c.connection.log(slog.LevelWarn, "config", "Keeping the last value, because parse has failed",
+			"name", c.prefix, "revision", revision)
+	}
 }
 
 func (c *Config[T]) publish(keys map[string][]byte, revision int64) error {
 	c.parsed = keys
-	copies := make(map[string][]byte, len(keys))
-	for name, value := range keys {
-		copies[name] = bytes.Clone(value)
-	}
-	value, err := c.parse(copies)
+	value, err := c.parseCopy(keys)
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.parseErr = err; err == nil {
@@ -195,10 +167,24 @@ func (c *Config[T]) publish(keys map[string][]byte, revision int64) error {
 	return err
 }
 
-func (c *Config[T]) keysIn(read answer) map[string][]byte {
-	keys := map[string][]byte{}
-	for _, kv := range read.keys(0) {
-		keys[string(kv.Key[len(c.prefix):])] = kv.Value
+// parseCopy recovers, because one bad value would otherwise end every process that follows it.
+func (c *Config[T]) parseCopy(keys map[string][]byte) (value T, err error) {
+	defer func() {
+		if cause := recover(); cause != nil {
+			err = fmt.Errorf("parse panicked: %v", cause)
+		}
+	}()
+	copies := make(map[string][]byte, len(keys))
+	for name, value := range keys {
+		copies[name] = bytes.Clone(value)
 	}
-	return keys
+	return c.parse(copies)
+}
+
+func (c *Config[T]) valuesIn(s snapshot) map[string][]byte {
+	values := make(map[string][]byte, len(s.keys))
+	for key, kv := range s.keys {
+		values[key[len(c.prefix):]] = kv.Value
+	}
+	return values
 }

@@ -175,8 +175,10 @@ func (c *connection) connect(o *opening, to endpoint, failures int) {
 	backoff := min(time.Duration(min(failures, 5)*failures)*10*time.Millisecond, pause)
 	sleep(c.open, backoff/2+rand.N(backoff/2+1))
 	limit := min(attemptTime, c.options.Timeout/3)
+	loginLimit := limit
 	if failures >= len(c.endpoints) {
-		limit = limit * 5 / 2 // Every member has failed, so they may be slow. Connecting takes two answers.
+		// Every member has failed, so they may be slow. Connecting takes two answers, and a login a hash.
+		limit, loginLimit = limit*5/2, limit*5
 	}
 	s, err := newSession(c.open, to, c.fail)
 	if err == nil {
@@ -195,7 +197,7 @@ func (c *connection) connect(o *opening, to endpoint, failures int) {
 	if err == nil && c.options.Secret != "" {
 		s.headers.Set("token", c.options.Secret)
 	} else if err == nil && c.options.User != "" {
-		err = s.logIn(c.options.User, c.options.Password, 2*limit)
+		err = s.logIn(c.options.User, c.options.Password, loginLimit)
 	}
 	if err == nil {
 		s.pipeline, err = openPipeline(s, limit)
@@ -255,6 +257,12 @@ func (c *connection) answered() {
 	defer c.mu.Unlock()
 	c.answeredAt, c.failuresInARow, c.isSuspect = time.Now(), 0, false
 	clear(c.failures)
+}
+
+func (c *connection) isConnected() bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.open.Err() == nil && !c.answeredAt.IsZero() && c.failuresInARow == 0
 }
 
 func (c *connection) unreachable(timeout time.Duration) error {

@@ -1,18 +1,17 @@
 package lockstep
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
 	"math"
-	"regexp"
-	"strconv"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
 
-	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
-	"go.etcd.io/etcd/api/v3/mvccpb"
+	pb "lockstep.invalid/lockstep/internal/wire"
 )
 
 const (
@@ -26,21 +25,25 @@ const (
 	wider = 32
 )
 
-var (
-	errRejoin  = errors.New("the waiter has lost its key or its lease")
-	leaseInKey = regexp.MustCompile(`/([\da-f]{1,16})(?:-\d{1,9})?$`)
-)
+var errRejoin = errors.New("the waiter has lost its key or its lease")
 
 // A contender runs etcd's lock recipe. It puts a key under NAME/. The key with the lowest create
 // revision holds, and that revision is its token. No key is used twice, so a late release is harmless.
+//
+// A claim of several names joins all queues in one transaction. Any two contenders then have the
+// same order in every queue, so none can wait for each other.
 type contender struct {
 	client *Client
 	claim  claim
 	lease  *lease
-	key    []byte
+	keys   [][]byte
 	token  int64
 	// A watch continues from the last read, and so misses nothing.
-	lastRead                   answer
+	lastRead answer
+	// One of these must leave before this contender can hold.
+	blockers []*pb.KeyValue
+	// The blockers are not known if other keys have filled the read.
+	areBlockersKnown           bool
 	limit                      int64
 	isFirst, hasUnansweredJoin bool
 	stopRenewing               func()
@@ -56,12 +59,14 @@ type contender struct {
 // acquire returns when the contender holds. After any error, the caller must call leave.
 func (k *contender) acquire(ctx context.Context, giveUpAt time.Time) error {
 	// A caller that will not wait stays out of the queue, where it would make others look busy.
-	if k.claim.isTry() {
-		read, err := k.client.connection.run(ctx, k.queue())
+	if k.claim.isTry() && k.claim.permits == 0 {
+		read, err := k.client.connection.run(ctx, k.queues()...)
+		if err == nil {
+			err = k.noteQueues(read)
+		}
 		if err != nil {
 			return err
-		}
-		if older, _ := k.nearestOlder(read); older != nil {
+		} else if k.blockers != nil {
 			return ErrBusy
 		}
 	}
@@ -69,22 +74,21 @@ func (k *contender) acquire(ctx context.Context, giveUpAt time.Time) error {
 		return err
 	}
 	var dueAt time.Time
-	older, isKnown := k.nearestOlder(k.lastRead)
 	for !k.isRemoved.Load() && !k.isRewritten.Load() && !k.lease.isGone() {
 		var err error
 		switch state := k.lease.state(); {
-		case older != nil && time.Until(giveUpAt) <= 0:
+		case k.blockers != nil && time.Until(giveUpAt) <= 0:
 			return ErrBusy
 		case time.Until(state.safeUntil()) <= 0:
 			// A waiter keeps its position through an outage if its lease survives.
 			k.lease.freshen(time.Now())
 			err = k.awaitRenewal(ctx, state)
-		case older != nil:
-			if k.awaitTurn(ctx, older, giveUpAt) {
-				older = nil
+		case k.blockers != nil:
+			if k.awaitTurn(ctx, giveUpAt) {
+				k.blockers = nil
 				continue
 			}
-		case isKnown:
+		case k.areBlockersKnown:
 			if dueAt.IsZero() { // The time is fixed, so that slow renewals cannot put the hold off for ever.
 				dueAt = time.Now()
 			}
@@ -97,10 +101,11 @@ func (k *contender) acquire(ctx context.Context, giveUpAt time.Time) error {
 		if err != nil {
 			return err
 		}
-		older, isKnown = nil, false
-		if err := k.look(ctx, k.queue()); err == nil {
-			older, isKnown = k.nearestOlder(k.lastRead)
-		} else if !errors.Is(err, ErrUnreachable) || time.Until(giveUpAt) <= 0 {
+		k.blockers, k.areBlockersKnown = nil, false
+		if err = k.look(ctx, k.queues()...); err == nil {
+			err = k.noteQueues(k.lastRead)
+		}
+		if err != nil && (!errors.Is(err, ErrUnreachable) || time.Until(giveUpAt) <= 0) {
 			return err
 		}
 	}
@@ -124,12 +129,16 @@ func (k *contender) join(ctx context.Context) error {
 		}
 	}
 	lease.freshen(time.Now())
-	k.key = fmt.Appendf(nil, "%s/%x%s", k.claim.name, state.id, suffix)
-	put := putOp(&pb.PutRequest{Key: k.key, Value: []byte(k.claim.owner), Lease: state.id})
+	var puts []*pb.RequestOp
+	for _, name := range k.claim.names {
+		key := fmt.Appendf(nil, "%s/%x%s", name, state.id, suffix)
+		k.keys, puts = append(k.keys, key), append(puts, putOp(&pb.PutRequest{Key: key, Value: k.claim.value(), Lease: state.id}))
+	}
+	queues := k.queues()
 	// An unanswered join may be applied at any later time, even after the release.
 	onUnanswered := func() { k.hasUnansweredJoin = true; lease.retire() }
-	k.lastRead, err = c.txn(ctx, plan{onUnanswered: onUnanswered}, &pb.TxnRequest{Compare: createdAt(k.key, 0),
-		Success: []*pb.RequestOp{put, k.queue()}, Failure: []*pb.RequestOp{getOp(k.key), k.queue()}})
+	k.lastRead, err = c.txn(ctx, plan{onUnanswered: onUnanswered}, &pb.TxnRequest{Compare: createdAt(0, k.keys...),
+		Success: append(puts, queues...), Failure: append(k.ownReads(), queues...)})
 	switch {
 	case err != nil && says(err, "requested lease not found"):
 		lease.markGone()
@@ -138,12 +147,18 @@ func (k *contender) join(ctx context.Context) error {
 		return err
 	case k.lastRead.Succeeded:
 		k.token = k.lastRead.revision()
-	default: // An earlier attempt has put the key.
-		k.token = k.lastRead.keys(0)[0].CreateRevision
-		k.note(k.lastRead.keys(0))
+	default: // An earlier attempt has put the keys.
+		for at := range k.keys {
+			for _, kv := range k.lastRead.keys(at) {
+				k.token = kv.CreateRevision
+			}
+		}
+		k.noteOwnReads()
 	}
-	k.client.contenders.Store(k.token, k)
-	return nil
+	if k.claim.isOneLock() {
+		k.client.contenders.Store(k.token, k)
+	}
+	return k.noteQueues(k.lastRead)
 }
 
 func (k *contender) awaitRenewal(ctx context.Context, seen leaseState) error {
@@ -161,20 +176,26 @@ func (k *contender) awaitRenewal(ctx context.Context, seen leaseState) error {
 }
 
 // awaitTurn waits until the queue may have changed. It returns true after a hand-over.
-func (k *contender) awaitTurn(ctx context.Context, older *mvccpb.KeyValue, giveUpAt time.Time) bool {
+func (k *contender) awaitTurn(ctx context.Context, giveUpAt time.Time) bool {
 	k.client.connection.addListeners(1)
 	defer k.client.connection.addListeners(-1)
 	ctx, changed := context.WithDeadline(ctx, giveUpAt)
 	defer changed()
 	var delay time.Duration
-	if before, ok := k.client.contenders.Load(older.CreateRevision); ok && before.(*contender).heir.Swap(k) != before {
+	if k.becomeHeir() {
 		delay = watchLocalAfter
 	}
 	for watchIsDue := time.After(delay); ; {
 		select {
 		case <-watchIsDue:
-			defer k.lastRead.watch(older.Key, changed)()
-			defer k.lastRead.watch(k.key, changed)()
+			var awaited [][]byte
+			for _, kv := range k.blockers {
+				awaited = append(awaited, kv.Key)
+			}
+			defer k.lastRead.watch(changed, awaited...)()
+			for _, key := range k.keys {
+				defer k.lastRead.watch(changed, key)()
+			}
 		case release := <-k.handOver:
 			if release.TxnResponse != nil {
 				k.lastRead = release
@@ -189,30 +210,39 @@ func (k *contender) awaitTurn(ctx context.Context, older *mvccpb.KeyValue, giveU
 	}
 }
 
-// follow watches a holder's key until the context ends, and calls onChange after each read.
+func (k *contender) becomeHeir() bool {
+	found, _ := k.client.contenders.Load(k.blockers[0].CreateRevision)
+	before, isOurs := found.(*contender)
+	// A bridge can replace a key by another one with the same create revision.
+	return isOurs && k.claim.isOneLock() && bytes.Equal(before.keys[0], k.blockers[0].Key) && before.heir.Swap(k) != before
+}
+
+// follow watches a holder's keys until the context ends, and calls onChange after each read.
 func (k *contender) follow(ctx context.Context, onChange func()) {
 	for ctx.Err() == nil && !k.isRemoved.Load() {
 		unchanged, changed := context.WithCancel(ctx)
-		stop := k.lastRead.session.watch(k.key, nil, k.lastRead.revision(), func(reply *pb.WatchResponse, err error) {
+		receive := func(reply *pb.WatchResponse, err error) {
 			if err != nil {
 				changed()
 			}
 			for _, event := range reply.GetEvents() {
 				if ctx.Err() == nil { // Otherwise, this may be the holder's own release.
-					k.note([]*mvccpb.KeyValue{event.Kv})
+					k.note([]*pb.KeyValue{event.Kv})
 					onChange()
 				}
 			}
-		})
+		}
+		for _, key := range k.keys {
+			context.AfterFunc(unchanged, k.lastRead.session.watch(key, nil, k.lastRead.revision(), receive))
+		}
 		<-unchanged.Done()
-		stop()
 		for sleep(ctx, pause) && k.look(ctx) != nil {
 		}
 		onChange()
 	}
 }
 
-// leave deletes the key, and returns whether it is gone. In an outage it goes on in the background.
+// leave deletes the keys, and returns whether they are gone. In an outage it goes on in the background.
 func (k *contender) leave() bool {
 	if k.lease == nil {
 		return true
@@ -223,18 +253,23 @@ func (k *contender) leave() bool {
 	var forHeir answer
 	mayRemain := k.token != 0 || k.hasUnansweredJoin
 	if mayRemain {
-		request := &pb.TxnRequest{Success: []*pb.RequestOp{deleteOp(k.key, true)}}
+		request := &pb.TxnRequest{}
+		for _, key := range k.keys {
+			request.Success = append(request.Success, deleteOp(key, true))
+		}
 		if heir != nil && k.isFirst {
-			request.Success = append(request.Success, getOp(heir.key))
+			request.Success = append(request.Success, getOp(heir.keys[0]))
 		}
 		c, isRepeated := k.client.connection, false
 		timeout := min(max(time.Until(k.lease.state().expiresAt()), leaveMin), leaveMax)
 		release, err := c.txn(c.open, plan{timeout: timeout, onUnanswered: func() { isRepeated = true }}, request)
 		mayRemain = err != nil
 		if err == nil && !isRepeated { // A second attempt may find the first one's deletion.
-			k.note(release.Responses[0].GetResponseDeleteRange().GetPrevKvs())
+			for at := range k.keys {
+				k.note(release.Responses[at].GetResponseDeleteRange().GetPrevKvs())
+			}
 		}
-		if err == nil && len(request.Success) > 1 {
+		if err == nil && len(request.Success) > len(k.keys) {
 			forHeir = release
 		}
 	}
@@ -246,27 +281,42 @@ func (k *contender) leave() bool {
 	}
 	if mayRemain || k.hasUnansweredJoin {
 		k.lease.retire()
-		defer func() { go k.lease.sweep(k.key, k.hasUnansweredJoin) }()
+		for _, key := range k.keys {
+			defer func() { go k.lease.sweep(key, k.hasUnansweredJoin) }()
+		}
 	}
-	k.lease.free()
+	k.lease.free(len(k.claim.names))
 	return !mayRemain
 }
 
-// look reads the key, and runs the others at the same revision.
+// look reads the keys, and runs the others at the same revision.
 func (k *contender) look(ctx context.Context, others ...*pb.RequestOp) error {
-	read, err := k.client.connection.run(ctx, append([]*pb.RequestOp{getOp(k.key)}, others...)...)
+	read, err := k.client.connection.run(ctx, append(k.ownReads(), others...)...)
 	if err == nil && ctx.Err() != nil { // The read may have come after the holder's own release.
 		err = cancellation(ctx)
 	}
 	if err == nil {
 		k.lastRead = read
-		k.note(read.keys(0))
+		k.noteOwnReads()
 	}
 	return err
 }
 
-// note takes the contender's key from a read or an event. A deletion has no create revision.
-func (k *contender) note(own []*mvccpb.KeyValue) {
+func (k *contender) ownReads() (reads []*pb.RequestOp) {
+	for _, key := range k.keys {
+		reads = append(reads, getOp(key))
+	}
+	return reads
+}
+
+func (k *contender) noteOwnReads() {
+	for at := range k.keys {
+		k.note(k.lastRead.keys(at))
+	}
+}
+
+// note takes one of the contender's keys from a read or an event. A deletion has no create revision.
+func (k *contender) note(own []*pb.KeyValue) {
 	if len(own) == 0 || own[0].CreateRevision != k.token {
 		k.isRemoved.Store(true)
 	} else if own[0].Version > 1 {
@@ -274,34 +324,33 @@ func (k *contender) note(own []*mvccpb.KeyValue) {
 	}
 }
 
-func (k *contender) queue() *pb.RequestOp {
-	keys := prefixRange(k.claim.name + "/")
-	keys.SortTarget, keys.SortOrder = pb.RangeRequest_CREATE, pb.RangeRequest_DESCEND
-	keys.Limit, keys.MaxCreateRevision = k.limit, k.token
-	return rangeOp(keys)
+func (k *contender) queues() (reads []*pb.RequestOp) {
+	for _, name := range k.claim.names {
+		keys := prefixRange(name + "/")
+		keys.SortTarget, keys.SortOrder = pb.RangeRequest_CREATE, pb.RangeRequest_DESCEND
+		keys.Limit, keys.MaxCreateRevision = k.limit, k.token
+		reads = append(reads, rangeOp(keys))
+	}
+	return reads
 }
 
-// nearestOlder returns the contender before this one. That is not known if other keys fill the read.
-func (k *contender) nearestOlder(read answer) (older *mvccpb.KeyValue, isKnown bool) {
-	queue := read.Responses[len(read.Responses)-1].GetResponseRange()
-	for _, kv := range queue.GetKvs() {
-		if (k.token == 0 || kv.CreateRevision < k.token) && !isNested(k.claim.name, kv) {
-			return kv, true
+// noteQueues finds the blockers in an answer that ends with the queues.
+func (k *contender) noteQueues(read answer) error {
+	k.blockers, k.areBlockersKnown = nil, true
+	for at, response := range read.Responses[len(read.Responses)-len(k.claim.names):] {
+		queue := response.GetResponseRange()
+		older := slices.DeleteFunc(queue.GetKvs(), func(kv *pb.KeyValue) bool {
+			return k.token != 0 && kv.CreateRevision >= k.token || isNested(k.claim.names[at], kv)
+		})
+		if len(older) < k.claim.depth() && queue.GetMore() {
+			k.limit, k.areBlockersKnown = min(k.limit*wider, math.MaxInt32), false
+			return nil
+		}
+		older = older[:min(len(older), k.claim.depth())]
+		if isBlocked, err := k.claim.isBlockedBy(older); isBlocked || err != nil {
+			k.blockers = older
+			return err
 		}
 	}
-	if queue.GetMore() {
-		k.limit = min(k.limit*wider, math.MaxInt32)
-	}
-	return nil, !queue.GetMore()
-}
-
-// isNested is true for a contender of a lock such as NAME/7. Its key is further down, and is named
-// after its lease. All other keys under NAME/ contend for NAME.
-func isNested(name string, kv *mvccpb.KeyValue) bool {
-	match := leaseInKey.FindSubmatch(kv.Key[len(name)+1:])
-	if match == nil {
-		return false
-	}
-	lease, _ := strconv.ParseUint(string(match[1]), 16, 64)
-	return kv.Lease != 0 && lease == uint64(kv.Lease)
+	return nil
 }

@@ -13,9 +13,11 @@ var (
 	ErrLost = errors.New("the lock is no longer held")
 	// ErrUnreachable means that no member with a quorum answered in time.
 	ErrUnreachable = errors.New("the cluster did not answer")
-	// ErrUnknownOutcome means that a commit was sent and not answered. It is not repeated, and may
-	// take effect until the hold is released.
-	ErrUnknownOutcome = errors.New("the outcome of the commit is unknown")
+	// ErrUnknownOutcome means that a write was sent and not answered. It is not repeated, and may
+	// still take effect. A commit can do so only until its hold is released.
+	ErrUnknownOutcome = errors.New("the outcome of the write is unknown")
+	// ErrConflict means that the key did not have the revision of [IfRevision]. Nothing was written.
+	ErrConflict = errors.New("the key has changed")
 	// ErrRefused means that the request had no effect: a wrong password, no permission, no space.
 	ErrRefused = errors.New("the cluster refused the request")
 	// ErrClosed means that the client was closed.

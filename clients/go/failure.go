@@ -3,6 +3,7 @@ package lockstep
 import (
 	"errors"
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -17,6 +18,11 @@ type unsentError struct{ error }
 
 func (e unsentError) GRPCStatus() *status.Status { return status.Convert(e.error) }
 
+// quotaError marks a refusal that ends when the cluster or the tenant has space again.
+type quotaError struct{ error }
+
+func (e quotaError) Unwrap() error { return e.error }
+
 // says tests the message, because etcd gives many causes the same status code.
 func says(err error, endings ...string) bool {
 	message := status.Convert(err).Message()
@@ -29,8 +35,12 @@ func needsLogin(err error) bool {
 }
 
 func wasNotProposed(err error) bool {
-	return errors.As(err, &unsentError{}) || says(err, ": no leader", ": too many requests", "for learner")
+	return errors.As(err, &unsentError{}) || status.Code(err) == codes.Unimplemented ||
+		says(err, ": no leader", ": too many requests", "for learner")
 }
+
+// notGRPC matches what gRPC itself reports when a web server has answered.
+var notGRPC = regexp.MustCompile(`^(unexpected HTTP status code|transport: |malformed header)`)
 
 // isTransient is true if another member, or a later attempt, may succeed.
 func isTransient(err error) bool {
@@ -38,7 +48,7 @@ func isTransient(err error) bool {
 	case codes.Unavailable, codes.DeadlineExceeded, codes.Canceled, codes.Internal:
 		return true
 	}
-	return wasNotProposed(err)
+	return wasNotProposed(err) || notGRPC.MatchString(status.Convert(err).Message())
 }
 
 // mayTakeEffect includes the code Unknown, which etcd gives some of its timeouts.
@@ -57,5 +67,9 @@ func refusal(err error) error {
 	if needsLogin(err) {
 		return fmt.Errorf("%w: %s; the secret or the user is missing, wrong or revoked", ErrRefused, describe(err))
 	}
-	return fmt.Errorf("%w: %s", ErrRefused, describe(err))
+	refused := fmt.Errorf("%w: %s", ErrRefused, describe(err))
+	if status.Code(err) == codes.ResourceExhausted {
+		return quotaError{refused}
+	}
+	return refused
 }

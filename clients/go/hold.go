@@ -2,11 +2,12 @@ package lockstep
 
 import (
 	"context"
+	"slices"
 	"strings"
 	"sync"
 	"time"
 
-	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	pb "lockstep.invalid/lockstep/internal/wire"
 )
 
 // A hold only moves down this list.
@@ -21,7 +22,7 @@ const (
 	released
 )
 
-// A Hold is a lock or a term as leader. The client renews it until it ends.
+// A Hold is a lock, a permit or a term as leader. The client renews it until it ends.
 // Its methods are safe for concurrent use.
 type Hold struct {
 	contender            *contender
@@ -39,8 +40,11 @@ type Hold struct {
 	lease leaseState
 }
 
-// Name returns the name of the lock or election.
-func (h *Hold) Name() string { return h.contender.claim.name }
+// Name returns the name of the lock, semaphore or election. Of several locks, it returns the first.
+func (h *Hold) Name() string { return h.contender.claim.names[0] }
+
+// Names returns all names that are held.
+func (h *Hold) Names() []string { return slices.Clone(h.contender.claim.names) }
 
 // Token returns the fencing token. Each later holder has a higher one.
 func (h *Hold) Token() int64 { return h.contender.token }
@@ -65,6 +69,7 @@ func (h *Hold) Err() error {
 // [*LostError] if the hold had not lasted. After 5 seconds without an answer it returns, and keeps
 // trying in the background. It may be repeated.
 func (h *Hold) Release() error {
+	h.contender.client.holds.Delete(h)
 	h.update()
 	h.mu.Lock()
 	h.move(released, ReasonReleased)
@@ -91,19 +96,21 @@ func Delete(key string) Write { return Write{key, deleteOp([]byte(key), false)} 
 // revision. After [ErrLost] nothing was written. After [ErrUnknownOutcome] that is not known.
 func (h *Hold) Commit(ctx context.Context, writes ...Write) (int64, error) {
 	k := h.contender
-	request := &pb.TxnRequest{Compare: createdAt(k.key, k.token)}
+	request := &pb.TxnRequest{Compare: createdAt(k.token, k.keys...)}
 	for _, write := range writes {
 		if err := checkText("a key", write.key); err != nil {
 			return 0, err
 		}
-		if prefix := h.Name() + "/"; strings.HasPrefix(write.key, prefix) {
-			return 0, invalid("cannot write %q: every key under %q contends for the lock; keep data under another prefix",
-				write.key, prefix)
+		for _, name := range k.claim.names {
+			if prefix := name + "/"; strings.HasPrefix(write.key, prefix) {
+				return 0, invalid("cannot write %q: every key under %q contends for the lock; keep data under another prefix",
+					write.key, prefix)
+			}
 		}
 		request.Success = append(request.Success, write.operation)
 	}
 	if len(writes) == 0 { // A member would answer an empty transaction from its own state.
-		request.Success = append(request.Success, getOp(k.key))
+		request.Success = append(request.Success, getOp(k.keys[0]))
 	}
 	if err := h.Err(); err != nil {
 		return 0, err

@@ -9,7 +9,7 @@ import (
 	"sync"
 	"time"
 
-	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	pb "lockstep.invalid/lockstep/internal/wire"
 )
 
 const (
@@ -53,9 +53,9 @@ type lease struct {
 	end   context.CancelFunc
 
 	confirmed leaseState
-	// The contenders so far, those that have not left, and those that need renewals.
-	number, users, renewers int
-	usedAt                  time.Time
+	// The contenders so far, the keys of those that have not left, and those that need renewals.
+	number, keys, renewers int
+	usedAt                 time.Time
 	// A retired lease takes no new contender, and is revoked after its last one.
 	isRetired, isRenewalDemanded bool
 }
@@ -68,7 +68,7 @@ func (p *leasePool) take(c claim, room int) (*lease, string) {
 	l := p.newest[wanted]
 	if l != nil {
 		isStale := l.confirmed.id != 0 && time.Until(l.confirmed.safeUntil()) <= 0
-		if isStale || l.users >= room || l.number >= numberMax {
+		if isStale || l.keys+len(c.names) > room || l.number >= numberMax {
 			l.isRetired = true
 			poke(l.wake)
 		}
@@ -78,9 +78,10 @@ func (p *leasePool) take(c claim, room int) (*lease, string) {
 			confirmed: leaseState{terms: wanted, replaced: make(chan struct{})}}
 		l.inUse, l.end = context.WithCancel(p.connection.open)
 		p.newest[wanted] = l
-		p.running.Go(func() { l.run(wanted) })
+		p.running.Add(1)
+		go func() { l.run(wanted); p.running.Done() }()
 	}
-	l.number, l.users, l.renewers = l.number+1, l.users+1, l.renewers+1
+	l.number, l.keys, l.renewers = l.number+1, l.keys+len(c.names), l.renewers+1
 	if room == 0 {
 		return l, ""
 	}
@@ -108,7 +109,7 @@ func (l *lease) change(apply func()) {
 }
 
 func (l *lease) endIfUnused() {
-	if l.isRetired && l.users == 0 {
+	if l.isRetired && l.keys == 0 {
 		l.end()
 	}
 }
@@ -121,7 +122,7 @@ func (l *lease) state() leaseState {
 
 func (l *lease) retire()       { l.change(func() { l.isRetired = true }) }
 func (l *lease) stopRenewing() { l.change(func() { l.renewers-- }) }
-func (l *lease) free()         { l.change(func() { l.users, l.usedAt = l.users-1, time.Now() }) }
+func (l *lease) free(keys int) { l.change(func() { l.keys, l.usedAt = l.keys-keys, time.Now() }) }
 func (l *lease) markGone()     { l.retire(); l.end() }
 func (l *lease) isGone() bool  { return l.inUse.Err() != nil }
 
@@ -162,7 +163,7 @@ func (l *lease) run(wanted terms) {
 
 // nextRenewalIn also retires an idle lease. With the default margin, it renews every quarter of the TTL.
 func (l *lease) nextRenewalIn() time.Duration {
-	if l.users == 0 && time.Since(l.usedAt) >= idleMax {
+	if l.keys == 0 && time.Since(l.usedAt) >= idleMax {
 		l.isRetired = true
 	}
 	dueIn := time.Until(l.confirmed.sentAt.Add(l.confirmed.window() * 3 / 8))
@@ -183,7 +184,7 @@ func (l *lease) renew() {
 		ctx, send = c.open, grant
 	}
 	_, err := c.call(ctx, plan{patience: min(next.window()/5, attemptTime)}, func(ctx context.Context, s *session) error {
-		return send(ctx, pb.NewLeaseClient(s.conn), &next)
+		return send(ctx, s, &next)
 	})
 	if err == nil && next.ttl <= 0 {
 		l.markGone()
@@ -202,28 +203,27 @@ func (l *lease) renew() {
 	}
 }
 
-func grant(ctx context.Context, leases pb.LeaseClient, state *leaseState) error {
-	sentAt := time.Now()
-	reply, err := leases.LeaseGrant(ctx, &pb.LeaseGrantRequest{TTL: int64(state.ttl / time.Second)})
+func grant(ctx context.Context, s *session, state *leaseState) error {
+	sentAt, reply := time.Now(), &pb.LeaseResponse{}
+	err := s.conn.Invoke(ctx, "/etcdserverpb.Lease/LeaseGrant", &pb.LeaseGrantRequest{Ttl: int64(state.ttl / time.Second)}, reply)
 	if err == nil {
-		state.id, state.sentAt, state.ttl = reply.ID, sentAt, time.Duration(reply.TTL)*time.Second
+		state.id, state.sentAt, state.ttl = reply.Id, sentAt, time.Duration(reply.Ttl)*time.Second
 	}
 	return err
 }
 
 // keepAlive opens a stream for each renewal, so that each has a deadline and the current login.
-func keepAlive(ctx context.Context, leases pb.LeaseClient, state *leaseState) error {
-	sentAt := time.Now()
-	stream, err := leases.LeaseKeepAlive(ctx)
+func keepAlive(ctx context.Context, s *session, state *leaseState) error {
+	sentAt, reply := time.Now(), &pb.LeaseResponse{}
+	stream, err := s.openStream(ctx, "/etcdserverpb.Lease/LeaseKeepAlive")
 	if err != nil {
 		return err
 	}
-	if err := stream.Send(&pb.LeaseKeepAliveRequest{ID: state.id}); err != nil && err != io.EOF {
+	if err := stream.SendMsg(&pb.LeaseRequest{Id: state.id}); err != nil && err != io.EOF {
 		return err
 	}
-	reply, err := stream.Recv()
-	if err == nil {
-		state.sentAt, state.ttl = sentAt, time.Duration(reply.TTL)*time.Second
+	if err = stream.RecvMsg(reply); err == nil {
+		state.sentAt, state.ttl = sentAt, time.Duration(reply.Ttl)*time.Second
 	}
 	return err
 }
@@ -233,8 +233,7 @@ func (l *lease) revoke() {
 	c := l.pool.connection
 	for state := l.state(); state.id != 0; {
 		_, err := c.call(c.open, plan{}, func(ctx context.Context, s *session) error {
-			_, err := pb.NewLeaseClient(s.conn).LeaseRevoke(ctx, &pb.LeaseRevokeRequest{ID: state.id})
-			return err
+			return s.conn.Invoke(ctx, "/etcdserverpb.Lease/LeaseRevoke", &pb.LeaseRequest{Id: state.id}, &pb.Empty{})
 		})
 		if !errors.Is(err, ErrUnreachable) || time.Until(state.expiresAt()) < 0 {
 			return
@@ -255,7 +254,7 @@ func (l *lease) sweep(key []byte, mayReturn bool) {
 			return
 		}
 		unchanged, changed := context.WithCancel(l.inUse)
-		stop := deleted.watch(key, changed)
+		stop := deleted.watch(changed, key)
 		<-unchanged.Done()
 		stop()
 	}

@@ -35,11 +35,7 @@ type Options struct {
 	Tracer Tracer
 }
 
-const (
-	durationMax = 24 * 24 * time.Hour
-	// The Node.js client takes a key whose value begins with this for a reader.
-	readerMark = "lockstep/shared "
-)
+const durationMax = 24 * 24 * time.Hour
 
 var (
 	endpointPattern = regexp.MustCompile(`^(?:(https?)://)?((?:[\w-]+\.?)+|\[([\da-f:.]+)\])(?::(\d{1,5}))?/?$`)
@@ -77,7 +73,7 @@ func (o *Options) endpoints() (all []endpoint, err error) {
 	if o.Endpoints != nil {
 		list = strings.Join(o.Endpoints, ",")
 	}
-	for text := range strings.FieldsSeq(strings.ReplaceAll(list, ",", " ")) {
+	for _, text := range strings.Fields(strings.ReplaceAll(list, ",", " ")) {
 		one, err := parseEndpoint(text, o.TLS.Clone())
 		if err != nil {
 			return nil, err
@@ -113,7 +109,7 @@ func parseEndpoint(text string, config *tls.Config) (endpoint, error) {
 	return endpoint{fmt.Sprintf("%s:%d", host, port), config}, nil
 }
 
-// A LockOption configures one call of [Client.WithLock], [Client.Lock] or [Client.Lead].
+// A LockOption configures one call that takes a lock or a permit, or that leads.
 type LockOption func(*claim)
 
 // WithTTL sets how long the lock outlives its last renewal. It is rounded up to seconds, and the
@@ -135,37 +131,6 @@ func WithWait(wait time.Duration) LockOption {
 // WithOwner sets the name that the console shows, and that [Client.Leader] returns.
 // Default: hostname:pid.
 func WithOwner(owner string) LockOption { return func(c *claim) { c.owner = owner } }
-
-// A claim is what a caller asks for.
-type claim struct {
-	name, owner                string
-	ttl, margin, wait          time.Duration
-	hasMargin, hasWait, isTerm bool
-}
-
-func newClaim(name string, options []LockOption) (claim, error) {
-	c := claim{name: name, owner: defaultOwner, ttl: 15 * time.Second}
-	for _, set := range options {
-		if set == nil {
-			return c, invalid("an option is nil")
-		}
-		set(&c)
-	}
-	err := cmp.Or(checkText("the name", name), checkText("the owner", c.owner),
-		checkDuration("the TTL", c.ttl, time.Second, durationMax))
-	switch {
-	case err != nil:
-	case strings.HasPrefix(c.owner, readerMark):
-		err = invalid("the owner must not begin with %q, a reader's mark", readerMark)
-	case c.wait < 0:
-		err = invalid("the wait must not be negative, but is %v", c.wait)
-	case c.hasMargin:
-		err = checkDuration("the margin", c.margin, time.Millisecond, c.ttl-time.Second/2)
-	}
-	return c, err
-}
-
-func (c claim) isTry() bool { return c.hasWait && c.wait == 0 }
 
 func checkText(what, text string) error {
 	if text == "" || !utf8.ValidString(text) {

@@ -6,24 +6,11 @@ import (
 	"sync/atomic"
 	"time"
 
-	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/status"
-	"google.golang.org/protobuf/encoding/protowire"
-	"google.golang.org/protobuf/proto"
-	"google.golang.org/protobuf/types/known/emptypb"
-)
 
-// The fields of the pipeline's messages. They travel as the unknown fields of an empty message, so
-// that the library needs no generated code of its own.
-const (
-	idField protowire.Number = iota + 1
-	txnField
-	codeField
-	detailsField
-	keysPerLeaseField
+	pb "lockstep.invalid/lockstep/internal/wire"
 )
 
 const pipelinedBytesMax = 16_000
@@ -34,31 +21,25 @@ var errPipelineEnded = status.Error(codes.Unavailable, "the connection has ended
 // A pipeline is Lockstep's stream of transactions, which spares both sides an HTTP/2 stream for each.
 type pipeline struct {
 	session  *session
-	requests chan *emptypb.Empty
+	requests chan *pb.PipelineRequest
 	lastID   atomic.Uint32
 	pending  sync.Map
 	// How many contenders may share a lease. It is 0 at old feature levels.
 	keysPerLease atomic.Int64
 }
 
-type pipelineReply struct {
-	numbers [keysPerLeaseField + 1]uint64
-	bytes   [keysPerLeaseField + 1][]byte
-}
-
 // openPipeline waits for the member's greeting. It returns nil if the server has no pipeline, as etcd.
 func openPipeline(s *session, limit time.Duration) (*pipeline, error) {
 	timer := time.AfterFunc(limit, s.leave)
-	kind := &grpc.StreamDesc{ServerStreams: true, ClientStreams: true}
-	stream, err := s.conn.NewStream(metadata.NewOutgoingContext(s.current, s.headers), kind, "/lockstep.Client/Pipeline")
-	p := &pipeline{session: s, requests: make(chan *emptypb.Empty, txnsMax)}
+	stream, err := s.openStream(s.withHeaders(s.current), "/lockstep.Client/Pipeline")
+	p := &pipeline{session: s, requests: make(chan *pb.PipelineRequest, txnsMax)}
 	if err == nil {
 		err = p.receive(stream)
 	}
 	switch {
 	case !timer.Stop():
 		return nil, status.Error(codes.DeadlineExceeded, silence)
-	case err != nil && isTransient(err):
+	case err != nil && isTransient(err) && status.Code(err) != codes.Unimplemented:
 		return nil, err
 	case err != nil:
 		return nil, nil
@@ -75,26 +56,15 @@ func openPipeline(s *session, limit time.Duration) (*pipeline, error) {
 }
 
 func (p *pipeline) txn(ctx context.Context, request *pb.TxnRequest) (*pb.TxnResponse, error) {
-	txn, err := proto.Marshal(request)
-	if err != nil {
-		return nil, err
-	}
-	id, replied := uint64(p.lastID.Add(1)%(1<<30)+1), make(chan *pipelineReply, 1)
-	p.pending.Store(id, replied)
-	defer p.pending.Delete(id)
-	fields := protowire.AppendVarint(protowire.AppendTag(nil, idField, protowire.VarintType), id)
-	message := &emptypb.Empty{}
-	message.ProtoReflect().SetUnknown(protowire.AppendBytes(protowire.AppendTag(fields, txnField, protowire.BytesType), txn))
+	message, replied := &pb.PipelineRequest{Id: p.lastID.Add(1)%(1<<30) + 1, Txn: request}, make(chan *pb.PipelineResponse, 1)
+	p.pending.Store(message.Id, replied)
+	defer p.pending.Delete(message.Id)
 	for requests := p.requests; ; {
 		select {
 		case requests <- message:
 			requests = nil
 		case reply := <-replied:
-			if code := codes.Code(reply.numbers[codeField]); code != codes.OK {
-				return nil, status.Error(code, string(reply.bytes[detailsField]))
-			}
-			response := &pb.TxnResponse{}
-			return response, proto.Unmarshal(reply.bytes[txnField], response)
+			return reply.Txn, status.Error(codes.Code(reply.Code), reply.Details)
 		case <-ctx.Done():
 			return nil, status.FromContextError(ctx.Err()).Err()
 		case <-p.session.current.Done():
@@ -116,23 +86,13 @@ func (p *pipeline) write(stream grpc.ClientStream) {
 }
 
 func (p *pipeline) receive(stream grpc.ClientStream) error {
-	var message emptypb.Empty
-	if err := stream.RecvMsg(&message); err != nil {
+	reply := &pb.PipelineResponse{}
+	if err := stream.RecvMsg(reply); err != nil {
 		return err
 	}
-	reply := &pipelineReply{}
-	for fields := message.ProtoReflect().GetUnknown(); len(fields) > 0; {
-		number, kind, size := protowire.ConsumeField(fields) // The decoder has checked the fields.
-		if value := fields[1:size]; number <= keysPerLeaseField && kind == protowire.VarintType {
-			reply.numbers[number], _ = protowire.ConsumeVarint(value)
-		} else if number <= keysPerLeaseField {
-			reply.bytes[number], _ = protowire.ConsumeBytes(value)
-		}
-		fields = fields[size:]
-	}
-	p.keysPerLease.Store(int64(reply.numbers[keysPerLeaseField]))
-	if replied, ok := p.pending.LoadAndDelete(reply.numbers[idField]); ok {
-		replied.(chan *pipelineReply) <- reply
+	p.keysPerLease.Store(int64(reply.KeysPerLease))
+	if replied, ok := p.pending.LoadAndDelete(reply.Id); ok {
+		replied.(chan *pb.PipelineResponse) <- reply
 	}
 	return nil
 }

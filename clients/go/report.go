@@ -37,9 +37,11 @@ func startWait(ctx context.Context, options *Options, c claim) *report {
 	kind := "lock"
 	if c.isTerm {
 		kind = "election"
+	} else if c.permits > 0 {
+		kind = "semaphore"
 	}
 	r := &report{ctx: ctx, options: options, isTry: c.isTry(),
-		facts: []slog.Attr{slog.String("name", c.name), slog.String("kind", kind)}}
+		facts: []slog.Attr{slog.String("name", c.title()), slog.String("kind", kind)}}
 	r.start("lockstep.wait", true)
 	r.log(slog.LevelDebug, "wait", "Waiting for a lock")
 	return r

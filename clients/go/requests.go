@@ -1,12 +1,13 @@
 package lockstep
 
 import (
+	"bytes"
 	"context"
 	"errors"
+	"slices"
 	"time"
 
-	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
-	"go.etcd.io/etcd/api/v3/mvccpb"
+	pb "lockstep.invalid/lockstep/internal/wire"
 )
 
 const (
@@ -25,17 +26,26 @@ type answer struct {
 
 func (a answer) revision() int64 { return a.GetHeader().GetRevision() }
 
-func (a answer) keys(operation int) []*mvccpb.KeyValue {
+func (a answer) keys(operation int) []*pb.KeyValue {
 	return a.Responses[operation].GetResponseRange().GetKvs()
 }
 
-// watch calls changed when the key may differ from this answer. It may call it more than once.
-func (a answer) watch(key []byte, changed func()) (cancel func()) {
-	return a.session.watch(key, nil, a.revision(), func(reply *pb.WatchResponse, err error) {
+// watch calls changed when one of the keys may differ from this answer. It may call it more than once.
+// Several keys take one watch, of the range from the first to the last.
+func (a answer) watch(changed func(), keys ...[]byte) (cancel func()) {
+	var end []byte
+	if len(keys) > 1 {
+		keys = slices.SortedFunc(slices.Values(keys), bytes.Compare)
+		end = slices.Concat(keys[len(keys)-1], []byte{0})
+	}
+	return a.session.watch(keys[0], end, a.revision(), func(reply *pb.WatchResponse, err error) {
 		if err != nil {
 			time.AfterFunc(pause, changed) // The next watch may be refused too.
-		} else if len(reply.Events) > 0 {
-			changed()
+		}
+		for _, event := range reply.GetEvents() {
+			if _, isAwaited := slices.BinarySearchFunc(keys, event.Kv.Key, bytes.Compare); isAwaited {
+				changed()
+			}
 		}
 	})
 }
@@ -108,8 +118,7 @@ func (c *connection) checkRevision(revision, least int64) error {
 // probe sends a linearizable request that any user may send.
 func (c *connection) probe(ctx context.Context) error {
 	_, err := c.call(ctx, plan{}, func(ctx context.Context, s *session) error {
-		_, err := pb.NewLeaseClient(s.conn).LeaseTimeToLive(ctx, &pb.LeaseTimeToLiveRequest{})
-		return err
+		return s.conn.Invoke(ctx, "/etcdserverpb.Lease/LeaseTimeToLive", &pb.LeaseRequest{}, &pb.Empty{})
 	})
 	return err
 }
@@ -136,24 +145,26 @@ func (c *connection) addListeners(count int) {
 }
 
 func rangeOp(request *pb.RangeRequest) *pb.RequestOp {
-	return &pb.RequestOp{Request: &pb.RequestOp_RequestRange{RequestRange: request}}
+	return &pb.RequestOp{RequestRange: request}
 }
 
 func getOp(key []byte) *pb.RequestOp { return rangeOp(&pb.RangeRequest{Key: key}) }
 
 func putOp(request *pb.PutRequest) *pb.RequestOp {
-	return &pb.RequestOp{Request: &pb.RequestOp_RequestPut{RequestPut: request}}
+	return &pb.RequestOp{RequestPut: request}
 }
 
 func deleteOp(key []byte, returnsKey bool) *pb.RequestOp {
-	return &pb.RequestOp{Request: &pb.RequestOp_RequestDeleteRange{
-		RequestDeleteRange: &pb.DeleteRangeRequest{Key: key, PrevKv: returnsKey}}}
+	return &pb.RequestOp{RequestDeleteRange: &pb.DeleteRangeRequest{Key: key, PrevKv: returnsKey}}
 }
 
-// createdAt compares a key's create revision, which is 0 if the key does not exist.
-func createdAt(key []byte, revision int64) []*pb.Compare {
-	return []*pb.Compare{{Key: key, Target: pb.Compare_CREATE,
-		TargetUnion: &pb.Compare_CreateRevision{CreateRevision: revision}}}
+// createdAt compares the keys' create revisions, which are 0 for a key that does not exist.
+func createdAt(revision int64, keys ...[]byte) (all []*pb.Compare) {
+	for _, key := range keys {
+		all = append(all, &pb.Compare{Key: key, Target: pb.Compare_CREATE,
+			TargetUnion: &pb.Compare_CreateRevision{CreateRevision: revision}})
+	}
+	return all
 }
 
 // prefixRange relies on UTF-8, which has no byte 0xff, so the last byte cannot overflow.

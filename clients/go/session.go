@@ -8,13 +8,14 @@ import (
 	"sync"
 	"time"
 
-	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/credentials"
 	"google.golang.org/grpc/credentials/insecure"
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/peer"
 	"google.golang.org/protobuf/proto"
+
+	pb "lockstep.invalid/lockstep/internal/wire"
 )
 
 // A DNS name may stand for several members, and the first may be the silent one.
@@ -38,7 +39,7 @@ type session struct {
 	onError func(*session, error)
 
 	sending sync.Mutex
-	stream  pb.Watch_WatchClient
+	stream  grpc.ClientStream
 
 	mu      sync.Mutex
 	lastID  int64
@@ -69,8 +70,16 @@ func newSession(parent context.Context, to endpoint, onError func(*session, erro
 	return s, nil
 }
 
+func (s *session) withHeaders(ctx context.Context) context.Context {
+	return metadata.NewOutgoingContext(ctx, s.headers)
+}
+
+func (s *session) openStream(ctx context.Context, method string) (grpc.ClientStream, error) {
+	return s.conn.NewStream(ctx, &grpc.StreamDesc{ServerStreams: true, ClientStreams: true}, method)
+}
+
 func (s *session) within(ctx context.Context, limit time.Duration) (context.Context, context.CancelFunc) {
-	return context.WithTimeout(metadata.NewOutgoingContext(ctx, s.headers), limit)
+	return context.WithTimeout(s.withHeaders(ctx), limit)
 }
 
 // keysPerLease is how many contenders may share a lease, or 0 if they must not.
@@ -87,7 +96,8 @@ func (s *session) txn(ctx context.Context, request *pb.TxnRequest, isRepeatable 
 		return s.pipeline.txn(ctx, request)
 	}
 	var member peer.Peer
-	reply, err := pb.NewKVClient(s.conn).Txn(ctx, request, grpc.Peer(&member))
+	reply := &pb.TxnResponse{}
+	err := s.conn.Invoke(ctx, "/etcdserverpb.KV/Txn", request, reply, grpc.Peer(&member))
 	if err != nil && member.Addr == nil {
 		return nil, unsentError{err}
 	}
@@ -97,7 +107,8 @@ func (s *session) txn(ctx context.Context, request *pb.TxnRequest, isRepeatable 
 func (s *session) logIn(user, password string, limit time.Duration) error {
 	ctx, cancel := s.within(s.current, limit)
 	defer cancel()
-	reply, err := pb.NewAuthClient(s.conn).Authenticate(ctx, &pb.AuthenticateRequest{Name: user, Password: password})
+	reply := &pb.AuthenticateResponse{}
+	err := s.conn.Invoke(ctx, "/etcdserverpb.Auth/Authenticate", &pb.AuthenticateRequest{Name: user, Password: password}, reply)
 	if err == nil {
 		s.headers.Set("token", reply.Token)
 	} else if says(err, "authentication is not enabled") {
@@ -116,8 +127,8 @@ func (s *session) watch(key, rangeEnd []byte, after int64, receive receiver) (ca
 	s.watches[id], s.creating = receive, append(s.creating, id)
 	s.mu.Unlock()
 	stop := context.AfterFunc(s.current, func() { receive(nil, errLeft) })
-	s.send(&pb.WatchRequest{RequestUnion: &pb.WatchRequest_CreateRequest{CreateRequest: &pb.WatchCreateRequest{
-		Key: key, RangeEnd: rangeEnd, StartRevision: after + 1, WatchId: id}}})
+	s.send(&pb.WatchRequest{CreateRequest: &pb.WatchCreateRequest{
+		Key: key, RangeEnd: rangeEnd, StartRevision: after + 1, WatchId: id}})
 	return func() {
 		stop()
 		s.mu.Lock()
@@ -126,15 +137,14 @@ func (s *session) watch(key, rangeEnd []byte, after int64, receive receiver) (ca
 		go func() {
 			s.sending.Lock()
 			defer s.sending.Unlock()
-			s.send(&pb.WatchRequest{RequestUnion: &pb.WatchRequest_CancelRequest{
-				CancelRequest: &pb.WatchCancelRequest{WatchId: id}}})
+			s.send(&pb.WatchRequest{CancelRequest: &pb.WatchCancelRequest{WatchId: id}})
 		}()
 	}
 }
 
 func (s *session) send(request *pb.WatchRequest) {
 	if s.stream == nil {
-		stream, err := pb.NewWatchClient(s.conn).Watch(metadata.NewOutgoingContext(s.current, s.headers))
+		stream, err := s.openStream(s.withHeaders(s.current), "/etcdserverpb.Watch/Watch")
 		if err != nil {
 			s.onError(s, err)
 			return
@@ -142,12 +152,13 @@ func (s *session) send(request *pb.WatchRequest) {
 		s.stream = stream
 		go s.dispatch(stream)
 	}
-	_ = s.stream.Send(request) // If this fails, so does Recv.
+	_ = s.stream.SendMsg(request) // If this fails, so does RecvMsg.
 }
 
-func (s *session) dispatch(stream pb.Watch_WatchClient) {
+func (s *session) dispatch(stream grpc.ClientStream) {
 	for {
-		reply, err := stream.Recv()
+		reply := &pb.WatchResponse{}
+		err := stream.RecvMsg(reply)
 		if err == io.EOF {
 			err = errors.New("the member ended the watches")
 		}

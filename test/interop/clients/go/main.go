@@ -2,7 +2,6 @@
 package main
 
 import (
-	"bufio"
 	"context"
 	"crypto/tls"
 	"crypto/x509"
@@ -17,6 +16,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"time"
 
@@ -30,12 +30,14 @@ import (
 type object = map[string]any
 
 type call struct {
-	mu      sync.Mutex
-	holds   []*lockstep.Hold
-	work    context.Context
-	outcome string
-	endings chan string
-	cancel  context.CancelFunc
+	mu          sync.Mutex
+	holds       []*lockstep.Hold
+	work        context.Context
+	outcome     string
+	endings     chan string
+	cancel      context.CancelFunc
+	jobs, ended atomic.Int64
+	isFinished  atomic.Bool
 }
 
 var (
@@ -48,7 +50,8 @@ var (
 	outcomes = map[error]string{
 		lockstep.ErrBusy: "LockBusyError", lockstep.ErrUnreachable: "UnreachableError", lockstep.ErrRefused: "RefusedError",
 		lockstep.ErrUnknownOutcome: "UnknownOutcomeError", lockstep.ErrClosed: "ClientClosedError",
-		lockstep.ErrInvalid: "invalid", context.Canceled: "cancelled", errWork: "SyntaxError", nil: "ok"}
+		lockstep.ErrConflict: "ConflictError",
+		lockstep.ErrInvalid:  "invalid", context.Canceled: "cancelled", errWork: "SyntaxError", nil: "ok"}
 )
 
 type logLines struct {
@@ -100,12 +103,16 @@ func connect(id string, given object) string {
 		options.TLS = &tls.Config{RootCAs: x509.NewCertPool(), Certificates: []tls.Certificate{pair}}
 		options.TLS.RootCAs.AppendCertsFromPEM(must(os.ReadFile(files["ca"].(string))))
 	}
-	client, err := lockstep.Connect(ctx, options)
+	open := func(options lockstep.Options) (*lockstep.Client, error) { return lockstep.Connect(ctx, options) }
+	if given["lazy"] == true {
+		open = lockstep.New
+	}
+	client, err := open(options)
 	objects.Store(id, client)
 	return outcomeOf(err)
 }
 
-func begin(id, client, how, name string, given object) {
+func begin(id, client, how string, names any, given object) {
 	var options []lockstep.LockOption
 	for option, with := range map[string]func(time.Duration) lockstep.LockOption{
 		"ttl": lockstep.WithTTL, "margin": lockstep.WithMargin, "wait": lockstep.WithWait} {
@@ -120,19 +127,34 @@ func begin(id, client, how, name string, given object) {
 	c := &call{outcome: "pending", endings: make(chan string, 16), cancel: cancel}
 	objects.Store(id, c)
 	go func() {
-		err := c.run(ctx, find[*lockstep.Client](client), how, name, options)
+		err := c.run(ctx, find[*lockstep.Client](client), how, names, given, options)
 		c.mu.Lock()
 		defer c.mu.Unlock()
 		c.outcome = outcomeOf(err)
 	}()
 }
 
-func (c *call) run(ctx context.Context, client *lockstep.Client, how, name string, options []lockstep.LockOption) error {
+func (c *call) run(ctx context.Context, client *lockstep.Client, how string, names any, given object, options []lockstep.LockOption) error {
+	work := c.doWork
+	if inner, ok := given["jobs"].(string); ok {
+		work = func(ctx context.Context, hold *lockstep.Hold) error {
+			return c.runJobs(ctx, hold, client, inner, options)
+		}
+	}
+	name, _ := names.(string)
 	switch how {
 	case "lock":
-		return client.WithLock(ctx, name, c.doWork, options...)
+		return client.WithLock(ctx, name, work, options...)
 	case "lead":
-		return client.Lead(ctx, name, c.doWork, options...)
+		return client.Lead(ctx, name, work, options...)
+	case "semaphore":
+		return client.WithSemaphore(ctx, name, int(given["permits"].(float64)), work, options...)
+	case "locks":
+		var all []string
+		for _, one := range names.([]any) {
+			all = append(all, one.(string))
+		}
+		return client.WithLocks(ctx, all, work, options...)
 	}
 	hold, err := client.TryLock(ctx, name, options...)
 	if err != nil {
@@ -141,12 +163,36 @@ func (c *call) run(ctx context.Context, client *lockstep.Client, how, name strin
 	return errors.Join(c.doWork(hold.Context(), hold), hold.Release())
 }
 
+func (c *call) note(ctx context.Context, hold *lockstep.Hold) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.holds, c.work = append(c.holds, hold), ctx
+}
+
+// runJobs is work as users write it, which obeys only its context.
+func (c *call) runJobs(ctx context.Context, hold *lockstep.Hold, client *lockstep.Client, name string, options []lockstep.LockOption) error {
+	c.note(ctx, hold)
+	defer c.ended.Add(1)
+	for ctx.Err() == nil && !c.isFinished.Load() {
+		err := client.WithLock(ctx, name, func(ctx context.Context, _ *lockstep.Hold) error {
+			c.jobs.Add(1)
+			select {
+			case <-ctx.Done():
+			case <-c.endings:
+			}
+			return nil
+		}, options...)
+		if err != nil && !errors.Is(err, lockstep.ErrLost) {
+			return err
+		}
+	}
+	return nil
+}
+
 func (c *call) doWork(ctx context.Context, hold *lockstep.Hold) error {
 	_, span := provider.Tracer("program").Start(ctx, "work")
 	span.End()
-	c.mu.Lock()
-	c.holds, c.work = append(c.holds, hold), ctx
-	c.mu.Unlock()
+	c.note(ctx, hold)
 	if <-c.endings == "throw" {
 		return errWork
 	}
@@ -175,7 +221,8 @@ func seen(id string) object {
 			flags = append(flags, "valid")
 		}
 	}
-	return object{"tokens": tokens, "flags": strings.Join(flags, " "), "outcome": c.outcome}
+	return object{"tokens": tokens, "flags": strings.Join(flags, " "), "outcome": c.outcome,
+		"jobs": c.jobs.Load(), "ended": c.ended.Load()}
 }
 
 func commit(id, key, value, remove string) string {
@@ -194,17 +241,59 @@ func leaderOf(leader *lockstep.Leader, err error) object {
 	return object{"value": leader.Value, "token": leader.Token}
 }
 
-func watch(id, client, prefix string) string {
-	config, err := lockstep.WatchConfig(ctx, find[*lockstep.Client](client), prefix, func(keys map[string][]byte) (string, error) {
-		var pairs []string
-		for key, value := range keys {
-			if pairs = append(pairs, key+"="+string(value)); string(value) == "bad" {
-				return "", errWork
+func resultOf[T any](value T, err error) any {
+	if err != nil {
+		return outcomeOf(err)
+	}
+	return value
+}
+
+func conditions(revision any) []lockstep.Condition {
+	if revision == nil {
+		return nil
+	}
+	return []lockstep.Condition{lockstep.IfRevision(int64(revision.(float64)))}
+}
+
+func shown(entry lockstep.Entry) object {
+	return object{"key": entry.Key, "value": string(entry.Value), "revision": entry.Revision}
+}
+
+func follow(id, client, name string) {
+	leaders := []object{}
+	objects.Store(id, leaders)
+	go func() {
+		for leader, err := range find[*lockstep.Client](client).Leaders(ctx, name) {
+			if err == nil {
+				leaders = append(leaders, leaderOf(leader, nil))
+				objects.Store(id, leaders)
 			}
 		}
-		slices.Sort(pairs)
-		return strings.Join(pairs, ","), nil
-	})
+	}()
+}
+
+func parse(keys map[string][]byte) (string, error) {
+	var pairs []string
+	for key, value := range keys {
+		switch pairs = append(pairs, key+"="+string(value)); string(value) {
+		case "bad":
+			return "", errWork
+		case "fatal":
+			panic(errWork)
+		}
+	}
+	slices.Sort(pairs)
+	return strings.Join(pairs, ","), nil
+}
+
+func watch(id, client, prefix string, initial ...any) string {
+	var config *lockstep.Config[string]
+	var err error
+	if len(initial) > 0 && initial[0] != nil {
+		config, err = lockstep.WatchConfigFrom(find[*lockstep.Client](client), prefix, initial[0].(string), parse)
+	} else {
+		config, err = lockstep.WatchConfig(ctx, find[*lockstep.Client](client), prefix, parse)
+	}
 	if err == nil {
 		objects.Store(id, config)
 		go func() {
@@ -233,7 +322,32 @@ func telemetry() object {
 
 var commands = object{
 	"connect": connect, "begin": begin, "seen": seen, "commit": commit, "watch": watch, "telemetry": telemetry,
-	"finish": func(id, how string) { find[*call](id).endings <- how },
+	"finish": func(id, how string) {
+		find[*call](id).isFinished.Store(true)
+		find[*call](id).endings <- how
+	},
+	"follow": follow, "followed": find[[]object],
+	"status": func(client string) lockstep.Status { return find[*lockstep.Client](client).Status() },
+	"put": func(client, key, value string, revision any) any {
+		return resultOf(find[*lockstep.Client](client).Put(ctx, key, []byte(value), conditions(revision)...))
+	},
+	"delete": func(client, key string, revision any) any {
+		return resultOf(find[*lockstep.Client](client).Delete(ctx, key, conditions(revision)...))
+	},
+	"entry": func(client, key string) object {
+		if entry := must(find[*lockstep.Client](client).Entry(ctx, key)); entry != nil {
+			return shown(*entry)
+		}
+		return nil
+	},
+	"list": func(client, prefix string) any {
+		entries, err := find[*lockstep.Client](client).List(ctx, prefix)
+		all := []object{}
+		for _, entry := range entries {
+			all = append(all, shown(entry))
+		}
+		return resultOf(all, err)
+	},
 	"cancel": func(id string) { find[*call](id).cancel() },
 	"close": func(id string) {
 		if client := find[*lockstep.Client](id); client != nil {
@@ -260,7 +374,11 @@ var commands = object{
 func answer(words []any) {
 	var arguments []reflect.Value
 	for _, word := range words[2:] {
-		arguments = append(arguments, reflect.ValueOf(word))
+		if word == nil {
+			arguments = append(arguments, reflect.Zero(reflect.TypeFor[any]()))
+		} else {
+			arguments = append(arguments, reflect.ValueOf(word))
+		}
 	}
 	reply := words[:1]
 	for _, result := range reflect.ValueOf(commands[words[1].(string)]).Call(arguments) {
@@ -283,10 +401,10 @@ func main() {
 	if len(os.Args) > 1 {
 		job(os.Args[2], os.Args[3], os.Args[4])
 	}
-	for lines := bufio.NewScanner(os.Stdin); lines.Scan(); {
+	for lines := json.NewDecoder(os.Stdin); lines.More(); {
 		var words []any
-		must(0, json.Unmarshal(lines.Bytes(), &words))
-		if words[1] == "begin" { // The next line may refer to its call.
+		must(0, lines.Decode(&words))
+		if words[1] == "begin" || words[1] == "follow" { // The next line may refer to its call.
 			answer(words)
 		} else {
 			go answer(words)
