@@ -8,21 +8,20 @@ client=$(realpath ../../../clients/java)
 
 CGO_ENABLED=1 go build -race -p 1 -trimpath -o "$tools/go-scenarios" ./go
 
-# copy_jars POM FOLDER FLAG...: its dependencies, unless the folder has them.
-copy_jars() {
-  ! cmp -s "$1" "$tools/$2/pom.xml" || return 0
-  rm -rf "${tools:?}/$2"
-  mvn -q -B -f "$1" dependency:copy-dependencies -DoutputDirectory="$tools/$2" "${@:3}"
-  cp "$1" "$tools/$2/pom.xml"
-}
+# The jar is the one that users get, with its own copy of gRPC. That takes a while, so only after a change.
+sum=$(cat build.sh java/* "$client/pom.xml" $(find "$client/src/main" -type f | sort) | sha256sum)
+[ "$sum" != "$(cat "$tools/lockstep-java-scenarios/sum" 2>/dev/null)" ] || exit 0
+part=$(mktemp -d "$tools/lockstep-java.XXXX")
+trap 'rm -rf "$part"' EXIT
+rm -rf "$client/target"
 # The other drivers get no OpenTelemetry, which shows that the client runs without it.
-copy_jars "$client/pom.xml" lockstep-java -DexcludeGroupIds=io.opentelemetry
-copy_jars java/pom.xml lockstep-java-scenarios
-
-quick=(-J-XX:TieredStopAtLevel=1 -J-XX:+UseSerialGC)
-javac=(javac "${quick[@]}" --release 17 -proc:none -cp "$tools/lockstep-java/*:$tools/lockstep-java-scenarios/*")
-classes=$(mktemp -d)
-trap 'rm -rf "$classes"' EXIT
-"${javac[@]}" -Xlint:all -Werror -d "$classes" "$client"/src/main/java/lockstep/client/*.java
-jar "${quick[@]}" --create --file "$tools/lockstep-java/lockstep-client.jar" -C "$classes" .
-"${javac[@]}" -d "$tools/lockstep-java-scenarios" java/Scenarios.java
+mvn -q -B -f "$client" -Dmaven.compiler.failOnWarning -Dmaven.test.skip package dependency:copy-dependencies \
+  -DincludeGroupIds=org.slf4j -DoutputDirectory="$part/lockstep-java"
+cp "$client"/target/lockstep-client-*.jar "$part/lockstep-java/lockstep-client.jar"
+scenarios=$part/lockstep-java-scenarios
+mvn -q -B -f java dependency:copy-dependencies -DoutputDirectory="$scenarios"
+javac -J-XX:TieredStopAtLevel=1 -J-XX:+UseSerialGC --release 17 -proc:none \
+  -cp "$part/lockstep-java/*:$scenarios/*" -d "$scenarios" java/Scenarios.java
+echo "$sum" >"$scenarios/sum"
+rm -rf "$tools"/lockstep-java{,-scenarios}
+mv "$part"/* "$tools"

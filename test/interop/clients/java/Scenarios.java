@@ -1,7 +1,7 @@
 import com.google.gson.Gson;
 import com.google.gson.JsonArray;
+import com.google.gson.JsonElement;
 import com.google.gson.JsonObject;
-import io.grpc.TlsChannelCredentials;
 import io.opentelemetry.api.trace.StatusCode;
 import io.opentelemetry.sdk.common.CompletableResultCode;
 import io.opentelemetry.sdk.trace.SdkTracerProvider;
@@ -10,9 +10,11 @@ import io.opentelemetry.sdk.trace.export.SimpleSpanProcessor;
 import io.opentelemetry.sdk.trace.export.SpanExporter;
 import java.io.*;
 import java.nio.charset.StandardCharsets;
+import java.nio.file.Path;
 import java.time.Duration;
 import java.util.*;
 import java.util.concurrent.*;
+import java.util.concurrent.atomic.AtomicInteger;
 import java.util.stream.Collectors;
 import lockstep.client.*;
 
@@ -23,6 +25,7 @@ public class Scenarios {
   static final Map<String, Call> CALLS = new ConcurrentHashMap<>();
   static final Map<String, Config<String>> CONFIGS = new ConcurrentHashMap<>();
   static final Map<String, String> VALUES = new ConcurrentHashMap<>();
+  static final Map<String, List<Leader>> FOLLOWED = new ConcurrentHashMap<>();
   static final ByteArrayOutputStream LOGS = new ByteArrayOutputStream();
   static final List<Map<String, Object>> SPANS = new CopyOnWriteArrayList<>();
   static final SdkTracerProvider TRACES =
@@ -52,23 +55,52 @@ public class Scenarios {
   static class Call {
     final List<Hold> holds = new CopyOnWriteArrayList<>();
     final BlockingQueue<String> endings = new LinkedBlockingQueue<>();
+    final AtomicInteger jobs = new AtomicInteger(), ended = new AtomicInteger();
     volatile String outcome = "pending";
-    volatile boolean isSignalled;
+    volatile boolean isSignalled, isFinished;
     Thread thread;
 
-    Object run(LockstepClient client, String how, String name, JsonObject given) throws Exception {
-      var options = LockOptions.defaults().withTtl(ms(given, "ttl"));
-      if (given.has("margin")) options = options.withMargin(ms(given, "margin"));
-      if (given.has("wait")) options = options.withWait(ms(given, "wait"));
+    Object run(LockstepClient client, String how, JsonElement names, JsonObject given) throws Exception {
+      var terms = LockOptions.defaults().withTtl(ms(given, "ttl"));
+      if (given.has("margin")) terms = terms.withMargin(ms(given, "margin"));
+      var options = given.has("wait") ? terms.withWait(ms(given, "wait")) : terms;
       if (given.has("owner")) options = options.withOwner(given.get("owner").getAsString());
-      if (how.equals("lock")) return client.withLock(name, options, this::work);
+      var ofJobs = terms;
+      Work<Object, RuntimeException> work = this::work;
+      if (given.has("jobs")) work = hold -> runJobs(hold, client, given.get("jobs").getAsString(), ofJobs);
+      if (how.equals("locks")) return client.withLocks(List.of(JSON.fromJson(names, String[].class)), options, work);
+      var name = names.getAsString();
+      if (how.equals("lock")) return client.withLock(name, options, work);
+      if (how.equals("semaphore")) return client.withSemaphore(name, given.get("permits").getAsInt(), options, work);
       if (how.equals("lead")) {
-        client.lead(name, options, this::work);
+        client.lead(name, options, work);
         return null;
       }
       try (var hold = client.tryLock(name, options).orElseThrow()) {
         hold.onSignal(() -> isSignalled = true);
         return work(hold);
+      }
+    }
+
+    /** Work as users write it, which obeys only the interrupt. */
+    Object runJobs(Hold hold, LockstepClient client, String name, LockOptions options) throws InterruptedException {
+      isSignalled = false;
+      holds.add(hold);
+      try {
+        while (!Thread.currentThread().isInterrupted() && !isFinished) {
+          try {
+            client.withLock(name, options, job -> {
+              jobs.incrementAndGet();
+              return endings.take();
+            });
+          } catch (LockLostException lost) {
+            // The next job may succeed.
+          }
+        }
+        return null;
+      } finally {
+        isSignalled = hold.isSignalled();
+        ended.incrementAndGet();
       }
     }
 
@@ -101,7 +133,7 @@ public class Scenarios {
         if (isSignalled) flags.add("signal");
         if (outcomeOf(Executors.callable(last()::assertHeld)).equals("ok")) flags.add("valid");
       }
-      return Map.of("tokens", tokens, "flags", String.join(" ", flags), "outcome", outcome);
+      return Map.of("tokens", tokens, "flags", String.join(" ", flags), "outcome", outcome, "jobs", jobs.get(), "ended", ended.get());
     }
   }
 
@@ -110,9 +142,15 @@ public class Scenarios {
   }
 
   static String outcomeOf(Callable<?> action) {
-    try {
+    return (String) resultOf(() -> {
       action.call();
       return "ok";
+    });
+  }
+
+  static Object resultOf(Callable<?> action) {
+    try {
+      return action.call();
     } catch (LockLostException lost) {
       return "LockLostError " + lost.reason() + (Thread.interrupted() ? ", and still interrupted" : "");
     } catch (LockstepException failure) {
@@ -130,20 +168,38 @@ public class Scenarios {
     if (given.has("secret")) builder.secret(given.get("secret").getAsString());
     if (given.has("user")) builder.user(given.get("user").getAsString(), given.get("password").getAsString());
     if (given.get("tls") instanceof JsonObject files) {
-      builder.tls(TlsChannelCredentials.newBuilder().trustManager(new File(files.get("ca").getAsString()))
-          .keyManager(new File(files.get("cert").getAsString()), new File(files.get("key").getAsString())).build());
+      builder.tls(Tls.defaults().withCa(Path.of(files.get("ca").getAsString()))
+          .withCertificate(Path.of(files.get("cert").getAsString()), Path.of(files.get("key").getAsString())));
     }
-    return builder.connect();
+    return given.has("lazy") && given.get("lazy").getAsBoolean() ? builder.build() : builder.connect();
+  }
+
+  static Object shown(Entry entry) {
+    return Map.of("key", entry.key(), "value", entry.text(), "revision", entry.revision());
+  }
+
+  static Object watch(String id, LockstepClient client, String prefix, String initial) throws InterruptedException {
+    var config = initial == null ? client.config(prefix, Scenarios::parse) : client.config(prefix, initial, Scenarios::parse);
+    config.onChange(value -> {
+      if (value.contains("=loud")) throw new AssertionError();
+    });
+    config.onChange(value -> VALUES.put(id, value));
+    config.onChange(value -> {
+      if (value.contains("=loud")) Thread.currentThread().interrupt();
+    });
+    VALUES.putIfAbsent(id, config.value());
+    return CONFIGS.put(id, config);
   }
 
   static String parse(Map<String, byte[]> keys) {
     var text = keys.entrySet().stream().map(key -> key.getKey() + "=" + new String(key.getValue())).collect(Collectors.joining(","));
     if (text.contains("=bad")) throw new ArithmeticException();
+    if (text.contains("=fatal")) throw new AssertionError();
     return text;
   }
 
   static Object run(String command, JsonArray words) throws Exception {
-    var args = words.asList().stream().skip(2).map(word -> word.isJsonPrimitive() ? word.getAsString() : "").toList();
+    var args = words.asList().stream().skip(2).map(word -> word.isJsonPrimitive() ? word.getAsString() : null).toList();
     var id = args.isEmpty() ? "" : args.get(0);
     switch (command) {
       case "connect": return outcomeOf(() -> CLIENTS.put(id, connect(words.get(3).getAsJsonObject())));
@@ -154,11 +210,13 @@ public class Scenarios {
         var call = new Call();
         CALLS.put(id, call);
         call.thread = threads.newThread(() -> call.outcome =
-            outcomeOf(() -> call.run(CLIENTS.get(args.get(1)), args.get(2), args.get(3), words.get(6).getAsJsonObject())));
+            outcomeOf(() -> call.run(CLIENTS.get(args.get(1)), args.get(2), words.get(5), words.get(6).getAsJsonObject())));
         call.thread.start();
         return null;
       case "seen": return CALLS.get(id).seen();
-      case "finish": return CALLS.get(id).endings.add(args.get(1));
+      case "finish":
+        CALLS.get(id).isFinished = true;
+        return CALLS.get(id).endings.add(args.get(1));
       case "cancel":
         CALLS.get(id).thread.interrupt();
         return null;
@@ -166,13 +224,21 @@ public class Scenarios {
       case "get": return CLIENTS.get(id).get(args.get(1)).map(String::new).orElse(null);
       case "leader": return CLIENTS.get(id).leader(args.get(1)).orElse(null);
       case "stepDown": return CLIENTS.get(id).requestStepDown(args.get(1)).orElse(null);
-      case "watch":
-        return outcomeOf(() -> {
-          var config = CLIENTS.get(args.get(1)).config(args.get(2), Scenarios::parse);
-          VALUES.put(id, config.value());
-          config.onChange(value -> VALUES.put(id, value));
-          return CONFIGS.put(id, config);
-        });
+      case "entry": return CLIENTS.get(id).entry(args.get(1)).map(Scenarios::shown).orElse(null);
+      case "list": return resultOf(() -> CLIENTS.get(id).list(args.get(1)).stream().map(Scenarios::shown).toList());
+      case "put":
+        return resultOf(() -> args.get(3) == null ? CLIENTS.get(id).put(args.get(1), args.get(2))
+            : CLIENTS.get(id).putIf(args.get(1), args.get(2), Long.parseLong(args.get(3))));
+      case "delete":
+        return resultOf(() -> args.get(2) == null ? CLIENTS.get(id).delete(args.get(1))
+            : CLIENTS.get(id).deleteIf(args.get(1), Long.parseLong(args.get(2))));
+      case "status": return CLIENTS.get(id).status();
+      case "follow":
+        FOLLOWED.put(id, new CopyOnWriteArrayList<>());
+        CLIENTS.get(args.get(1)).leaders(args.get(2), leader -> FOLLOWED.get(id).add(leader.orElse(null)));
+        return null;
+      case "followed": return FOLLOWED.get(id);
+      case "watch": return outcomeOf(() -> watch(id, CLIENTS.get(args.get(1)), args.get(2), args.size() > 3 ? args.get(3) : null));
       case "watched":
         return Map.of("value", VALUES.get(id), "connected", CONFIGS.get(id).isConnected(), "failed", CONFIGS.get(id).error().isPresent());
       case "telemetry": return Map.of("logs", LOGS.toString(), "spans", SPANS);
@@ -207,7 +273,7 @@ public class Scenarios {
     new BufferedReader(new InputStreamReader(System.in, StandardCharsets.UTF_8)).lines().forEach(line -> {
       var request = JSON.fromJson(line, JsonArray.class);
       var command = request.get(1).getAsString();
-      Executor executor = command.equals("begin") ? Runnable::run : pool; // The next line may refer to its call.
+      Executor executor = Set.of("begin", "follow").contains(command) ? Runnable::run : pool; // The next line may refer to its call.
       executor.execute(() -> {
         try {
           System.out.println(JSON.toJson(new Object[] {request.get(0), run(command, request)}));

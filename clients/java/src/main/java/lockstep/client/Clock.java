@@ -29,4 +29,15 @@ final class Clock {
     }
     return future.isDone();
   }
+
+  /** For a clean-up. Only a new interrupt ends the wait, and the thread stays interrupted. */
+  static void awaitKeepingInterrupt(CompletableFuture<?> future, long until) {
+    boolean isInterrupted = Thread.interrupted();
+    try {
+      await(future, until);
+    } catch (InterruptedException interrupt) {
+      isInterrupted = true;
+    }
+    if (isInterrupted) Thread.currentThread().interrupt();
+  }
 }

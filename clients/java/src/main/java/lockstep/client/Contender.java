@@ -5,25 +5,29 @@ import static lockstep.client.Clock.now;
 import static lockstep.client.Requests.get;
 
 import com.google.protobuf.ByteString;
-import io.etcd.jetcd.api.KeyValue;
-import io.etcd.jetcd.api.PutRequest;
-import io.etcd.jetcd.api.RangeRequest;
-import io.etcd.jetcd.api.RequestOp;
-import io.etcd.jetcd.api.TxnRequest;
+import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.concurrent.atomic.AtomicReference;
-import java.util.regex.Pattern;
+import java.util.stream.Stream;
 import lockstep.client.Requests.Answer;
+import lockstep.wire.KeyValue;
+import lockstep.wire.PutRequest;
+import lockstep.wire.RangeRequest;
+import lockstep.wire.RequestOp;
+import lockstep.wire.TxnRequest;
 
 /**
  * etcd's lock recipe. A contender puts a key under NAME/. The key with the lowest create revision
  * holds, and that revision is its token. No key is used twice, so a late release is harmless.
+ *
+ * <p>A claim of several names joins all queues in one transaction. Any two contenders then have the
+ * same order in every queue, so none can wait for each other.
  */
 final class Contender {
-  /** What a client's contenders have in common. {@code byToken} has those whose keys exist. */
+  /** What a client's contenders have in common. {@code byToken} has those for one lock whose keys exist. */
   record Shared(Requests requests, Leases leases, Map<Long, Contender> byToken) {}
 
   /**
@@ -38,12 +42,11 @@ final class Contender {
   /** For this long, a waiter expects its turn from the contender before it in the same client. */
   private static final long WATCH_LOCAL_AFTER = SECOND;
   private static final long LEAVE_MIN = SECOND, LEAVE_MAX = 5 * SECOND;
-  private static final Pattern LEASE_IN_KEY = Pattern.compile("/([\\da-f]{1,16})(?:-\\d{1,9})?\\z");
 
-  final String name;
+  final Claim claim;
   final Requests requests;
   Lease lease;
-  ByteString key;
+  List<ByteString> keys = List.of();
   long token;
   /** Another client writes the key again to ask for a step-down. */
   volatile boolean isRemoved, isRewritten;
@@ -51,109 +54,108 @@ final class Contender {
   volatile Runnable onChange = () -> {};
   private final Shared shared;
   private final Connection connection;
-  private final LockOptions options;
   private final AtomicReference<Heir> heir = new AtomicReference<>();
   /** A watch continues from the last read, and so misses nothing. */
   private Answer lastRead;
-  /** The contender before this one. It is not known if other keys have filled the read. */
-  private KeyValue older;
-  private boolean isOlderKnown, isFirst, hasUnansweredJoin;
-  private long limit = 2;
+  /** One of these must leave before this contender can hold. They are not known if other keys have filled the read. */
+  private List<ByteString> blockers = List.of();
+  private long nearestToken;
+  private boolean areBlockersKnown, isFirst, hasUnansweredJoin;
+  private long limit;
   private volatile boolean isLeaving;
-  private volatile Watches.Watch ownWatch;
+  private volatile List<Watches.Watch> ownWatches = List.of();
 
-  Contender(Shared shared, String name, LockOptions options) {
+  Contender(Shared shared, Claim claim) {
     this.shared = shared;
     this.requests = shared.requests();
     this.connection = requests.connection;
-    this.name = name;
-    this.options = options;
+    this.claim = claim;
+    this.limit = claim.depth() + 1;
   }
 
   /** Returns false if the key or the lease was lost before the grant. Unless it holds, the caller must call leave. */
   boolean acquire(long giveUpAt) throws InterruptedException {
     // A caller that will not wait stays out of the queue, where it would make others look busy.
-    if (options.wait == 0) noteQueue(requests.run(queue()));
-    if (older != null) throw new LockBusyException(name);
+    if (claim.options().wait == 0 && claim.permits() == 0) noteQueues(requests.run(queues()));
+    if (!blockers.isEmpty()) throw new LockBusyException(claim.title());
     if (!join()) return false;
     long dueAt = Long.MAX_VALUE;
     while (true) {
       var state = lease.state;
       if (isRemoved || isRewritten || lease.isGone) return false;
-      if (older != null && now() >= giveUpAt) throw new LockBusyException(name);
+      if (!blockers.isEmpty() && now() >= giveUpAt) throw new LockBusyException(claim.title());
       if (now() >= state.safeUntil()) {
         awaitRenewal(state); // A waiter keeps its position through an outage if its lease survives.
-      } else if (older != null) {
+      } else if (!blockers.isEmpty()) {
         if (awaitTurn(giveUpAt)) continue;
-      } else if (isOlderKnown) {
+      } else if (areBlockersKnown) {
         dueAt = Math.min(dueAt, now()); // The time is fixed, so that slow renewals cannot put the hold off for ever.
         isFirst = lease.freshen(dueAt);
         if (isFirst) return true;
         awaitRenewal(state);
       }
       try {
-        noteQueue(look(get(key), queue()));
+        noteQueues(look(queues()));
       } catch (UnreachableException outage) {
         if (now() >= giveUpAt) throw outage;
-        older = null;
-        isOlderKnown = false;
+        blockers = List.of();
+        areBlockersKnown = false;
       }
     }
   }
 
-  /** Watches a holder's key until it leaves. When a watch ends, it reads the key and starts another. */
+  /** Watches a holder's keys until it leaves. When a watch ends, it reads the keys and starts again. */
   void follow() {
     if (isLeaving || isRemoved) return;
-    var watch = ownWatch = lastRead.session().watches.add(key, ByteString.EMPTY, lastRead.revision(), events -> {
+    var watches = ownWatches = keys.stream().map(key -> lastRead.session().watches.add(key, ByteString.EMPTY, lastRead.revision(), events -> {
       if (isLeaving) return; // This may be the holder's own release.
       for (var event : events) noteOwn(List.of(event.getKv()));
       onChange.run();
-    });
-    if (isLeaving) watch.close();
-    watch.ended.thenRun(this::lookLater);
+    })).toList();
+    if (isLeaving) watches.forEach(Watches.Watch::close);
+    CompletableFuture.anyOf(watches.stream().map(watch -> watch.ended).toArray(CompletableFuture<?>[]::new)).thenRun(this::lookLater);
   }
 
-  /** Deletes the key, and returns whether it is gone. After an outage or an interrupt, that goes on in the background. */
+  /** Deletes the keys, and returns whether they are gone. After an outage or an interrupt, that goes on in the background. */
   boolean leave() {
     if (lease == null) return true;
     isLeaving = true;
-    if (ownWatch != null) ownWatch.close();
+    ownWatches.forEach(Watches.Watch::close);
     lease.stopRenewing(this);
     shared.byToken().remove(token, this);
     var next = heir.getAndSet(TOO_LATE);
-    boolean hasKey = token != 0 || hasUnansweredJoin, handsOver = next != null && isFirst;
-    var release = hasKey ? delete(handsOver ? next.key() : null) : null;
+    boolean hasKeys = token != 0 || hasUnansweredJoin, handsOver = next != null && isFirst;
+    var release = hasKeys ? delete(handsOver ? next.key() : null) : null;
     if (next != null) next.turn().complete(handsOver ? release : null);
-    boolean mayRemain = hasKey && release == null;
+    boolean mayRemain = hasKeys && release == null;
     if (mayRemain) lease.retire();
     lease.free(this);
-    if (mayRemain || hasUnansweredJoin) lease.sweep(key, hasUnansweredJoin);
+    if (mayRemain || hasUnansweredJoin) keys.forEach(key -> lease.sweep(key, hasUnansweredJoin));
     return !mayRemain;
   }
 
-  /** A contender of a lock such as NAME/7 has a key further down, named after its lease. All other keys contend for NAME. */
-  static boolean isNested(String name, KeyValue kv) {
-    var match = LEASE_IN_KEY.matcher(kv.getKey().toStringUtf8());
-    return match.find(name.length() + 1) && kv.getLease() != 0 && Long.parseUnsignedLong(match.group(1), 16) == kv.getLease();
-  }
-
   private boolean join() throws InterruptedException {
-    int room = connection.session(now() + connection.settings.timeout()).pipeline.keysPerLease;
-    var slot = shared.leases().take(this, options, room);
+    int room = connection.sessions.take(now() + connection.settings.timeout()).pipeline.keysPerLease;
+    var slot = shared.leases().take(this, claim.options(), room);
     lease = slot.lease();
     for (var state = lease.state; state.id() == 0; state = lease.state) awaitRenewal(state);
     lease.freshen(now());
     long id = lease.state.id();
-    key = ByteString.copyFromUtf8(name + "/" + Long.toHexString(id) + (slot.number() == 0 ? "" : "-" + slot.number()));
-    var put = Requests.put(PutRequest.newBuilder().setKey(key).setValue(ByteString.copyFromUtf8(options.owner)).setLease(id));
+    var suffix = "/" + Long.toHexString(id) + (slot.number() == 0 ? "" : "-" + slot.number());
+    keys = new ArrayList<>();
+    for (var name : claim.names()) keys.add(ByteString.copyFromUtf8(name + suffix));
+    var request = Requests.ifCreatedAt(keys, 0);
+    for (var key : keys) {
+      request.addSuccess(Requests.put(PutRequest.newBuilder().setKey(key).setValue(claim.value()).setLease(id))).addFailure(get(key));
+    }
     var plan = connection.plan();
     plan.onUnanswered = () -> { // The join may be applied at any later time, even after the release.
       hasUnansweredJoin = true;
       lease.retire();
     };
     try {
-      var queue = queue();
-      lastRead = requests.txn(plan, Requests.ifCreatedAt(key, 0).addSuccess(put).addSuccess(queue).addFailure(get(key)).addFailure(queue));
+      var queues = queues();
+      lastRead = requests.txn(plan, request.addAllSuccess(queues).addAllFailure(queues));
     } catch (RefusedException refused) {
       if (!refused.getMessage().endsWith("requested lease not found")) throw refused;
       lease.markGone();
@@ -161,20 +163,22 @@ final class Contender {
     }
     if (lastRead.reply().getSucceeded()) {
       token = lastRead.revision();
-    } else { // An earlier attempt has put the key.
-      token = lastRead.keys(0).get(0).getCreateRevision();
-      noteOwn(lastRead.keys(0));
+    } else { // An earlier attempt has put the keys.
+      for (int at = 0; at < keys.size(); at++) {
+        for (var kv : lastRead.keys(at)) token = kv.getCreateRevision();
+      }
+      noteOwnReads();
     }
-    noteQueue(lastRead);
-    shared.byToken().put(token, this);
+    noteQueues(lastRead);
+    if (claim.isOneLock()) shared.byToken().put(token, this);
     return true;
   }
 
-  private void awaitRenewal(Lease.State seen) throws InterruptedException {
+  private void awaitRenewal(LeaseState seen) throws InterruptedException {
     lease.freshen(now());
-    if (!Clock.await(seen.replaced(), now() + connection.settings.timeout())) throw connection.unreachable();
+    if (!Clock.await(seen.replaced(), now() + connection.settings.timeout())) throw connection.health.unreachable();
     var refusal = lease.state.refusal();
-    if (refusal != null) throw new RefusedException(refusal);
+    if (refusal != null) throw new RefusedException(refusal.getMessage(), refusal.isQuota);
   }
 
   /** Waits until the queue may have changed. Returns true after a hand-over. */
@@ -182,13 +186,16 @@ final class Contender {
     var turn = new CompletableFuture<Answer>();
     onChange = () -> turn.complete(null);
     if (lease.isGone) return false;
-    var before = shared.byToken().get(older.getCreateRevision());
-    var self = new Heir(key, turn);
-    boolean isHeir = before != null && before.heir.updateAndGet(last -> last == TOO_LATE ? last : self) == self;
+    var before = shared.byToken().get(nearestToken);
+    var self = new Heir(keys.get(0), turn);
+    // A bridge can replace a key by another one with the same create revision.
+    boolean isHeir = before != null && claim.isOneLock() && before.keys.equals(blockers)
+        && before.heir.updateAndGet(last -> last == TOO_LATE ? last : self) == self;
     requests.listeners.incrementAndGet();
     try {
       if (!isHeir || !Clock.await(turn, Math.min(now() + WATCH_LOCAL_AFTER, giveUpAt))) {
-        var watches = List.of(requests.watch(lastRead, older.getKey(), onChange), requests.watch(lastRead, key, onChange));
+        var watches = new ArrayList<>(List.of(requests.watch(lastRead, blockers, onChange)));
+        for (var key : keys) watches.add(requests.watch(lastRead, List.of(key), onChange));
         try {
           Clock.await(turn, giveUpAt);
         } finally {
@@ -202,16 +209,16 @@ final class Contender {
     if (release == null) return false;
     lastRead = release;
     noteOwn(release.keys(1));
-    older = null;
+    blockers = List.of();
     return true;
   }
 
   private void lookLater() {
-    ownWatch.close();
-    connection.threads.after(Connection.PAUSE, () -> connection.threads.chore(() -> {
+    ownWatches.forEach(Watches.Watch::close);
+    connection.threads.after(TimeLimits.PAUSE, () -> connection.threads.chore(() -> {
       if (isLeaving) return;
       try {
-        look(get(key));
+        look(List.of());
         onChange.run();
         follow();
       } catch (LockstepException failure) {
@@ -222,7 +229,8 @@ final class Contender {
 
   /** Returns null if the deletion was not confirmed. */
   private Answer delete(ByteString heirsKey) {
-    var request = TxnRequest.newBuilder().addSuccess(Requests.delete(key, true));
+    var request = TxnRequest.newBuilder();
+    for (var key : keys) request.addSuccess(Requests.delete(key, true));
     if (heirsKey != null) request.addSuccess(get(heirsKey));
     var isRepeated = new AtomicBoolean();
     var plan = connection.plan();
@@ -232,7 +240,9 @@ final class Contender {
     try {
       var release = requests.txn(plan, request);
       // A second attempt may find the first one's deletion.
-      if (!isRepeated.get()) noteOwn(release.reply().getResponses(0).getResponseDeleteRange().getPrevKvsList());
+      for (int at = 0; at < keys.size() && !isRepeated.get(); at++) {
+        noteOwn(release.reply().getResponses(at).getResponseDeleteRange().getPrevKvsList());
+      }
       return release;
     } catch (LockstepException | InterruptedException failure) {
       isInterrupted |= failure instanceof InterruptedException;
@@ -242,29 +252,50 @@ final class Contender {
     }
   }
 
-  /** The first operation reads the contender's key. */
-  private Answer look(RequestOp... operations) throws InterruptedException {
-    lastRead = requests.run(operations);
-    if (!isLeaving) noteOwn(lastRead.keys(0)); // Otherwise, the read may have come after the holder's own release.
+  /** Reads the keys, and runs the others at the same revision. */
+  private Answer look(List<RequestOp> others) throws InterruptedException {
+    lastRead = requests.run(Stream.concat(keys.stream().map(Requests::get), others.stream()).toList());
+    if (!isLeaving) noteOwnReads(); // Otherwise, the read may have come after the holder's own release.
     return lastRead;
   }
 
-  /** Takes the contender's key from a read or an event. A deletion has no create revision. */
+  private void noteOwnReads() {
+    for (int at = 0; at < keys.size(); at++) noteOwn(lastRead.keys(at));
+  }
+
+  /** Takes one of the contender's keys from a read or an event. A deletion has no create revision. */
   private void noteOwn(List<KeyValue> own) {
     if (own.isEmpty() || own.get(0).getCreateRevision() != token) isRemoved = true;
     else if (own.get(0).getVersion() > 1) isRewritten = true;
   }
 
-  private RequestOp queue() {
-    return Requests.range(Requests.prefix(name + "/").setSortTarget(RangeRequest.SortTarget.CREATE)
-        .setSortOrder(RangeRequest.SortOrder.DESCEND).setLimit(limit).setMaxCreateRevision(token));
+  private List<RequestOp> queues() {
+    var reads = new ArrayList<RequestOp>();
+    for (var name : claim.names()) {
+      reads.add(Requests.range(Requests.prefix(name + "/").setSortTarget(RangeRequest.SortTarget.CREATE)
+          .setSortOrder(RangeRequest.SortOrder.DESCEND).setLimit(limit).setMaxCreateRevision(token)));
+    }
+    return reads;
   }
 
-  private void noteQueue(Answer read) {
-    var queue = read.reply().getResponses(read.reply().getResponsesCount() - 1).getResponseRange();
-    older = queue.getKvsList().stream()
-        .filter(kv -> (token == 0 || kv.getCreateRevision() < token) && !isNested(name, kv)).findFirst().orElse(null);
-    isOlderKnown = older != null || !queue.getMore();
-    if (!isOlderKnown) limit = Math.min(limit * WIDER, Integer.MAX_VALUE);
+  /** Finds the blockers in an answer that ends with the queues. */
+  private void noteQueues(Answer read) {
+    blockers = List.of();
+    int at = read.reply().getResponsesCount() - claim.names().size();
+    for (var name : claim.names()) {
+      var queue = read.reply().getResponses(at++).getResponseRange();
+      var older = queue.getKvsList().stream()
+          .filter(kv -> (token == 0 || kv.getCreateRevision() < token) && !Claim.isNested(name, kv)).limit(claim.depth()).toList();
+      areBlockersKnown = older.size() == claim.depth() || !queue.getMore();
+      if (!areBlockersKnown) {
+        limit = Math.min(limit * WIDER, Integer.MAX_VALUE);
+        return;
+      }
+      if (claim.isBlockedBy(older)) {
+        blockers = older.stream().map(KeyValue::getKey).toList();
+        nearestToken = older.get(0).getCreateRevision();
+        return;
+      }
+    }
   }
 }

@@ -15,13 +15,13 @@ record Endpoint(String address, ChannelCredentials security) {
       Pattern.compile("(?:(https?)://)?((?:[\\w-]++\\.?)++|\\[[\\da-f:.]+\\])(?::(\\d{1,5}))?/?");
 
   /** {@code tls} may be null. */
-  static List<Endpoint> parseAll(String list, ChannelCredentials tls) {
+  static List<Endpoint> parseAll(String list, Tls tls) {
     var all = Pattern.compile("[^,\\s]+").matcher(list).results().map(one -> parse(one.group(), tls)).toList();
     Arguments.require(!all.isEmpty(), "endpoints is empty; give at least one host:port");
     return all;
   }
 
-  private static Endpoint parse(String text, ChannelCredentials tls) {
+  private static Endpoint parse(String text, Tls tls) {
     // The messages below would print the password.
     Arguments.require(!text.contains("@"), "Give the password or secret to the builder, not in an endpoint");
     var malformed = "Endpoint \"" + text + "\" must be host:port or https://host:port";
@@ -36,7 +36,7 @@ record Endpoint(String address, ChannelCredentials security) {
       throw new IllegalArgumentException(malformed, cause);
     }
     Arguments.require(tls == null || !"http".equals(match.group(1)), "Endpoint \"" + text + "\" contradicts tls");
-    if (tls != null) return new Endpoint(address, tls);
+    if (tls != null) return new Endpoint(address, tls.credentials());
     return new Endpoint(address, "https".equals(match.group(1)) ? TlsChannelCredentials.create() : InsecureChannelCredentials.create());
   }
 }

@@ -1,12 +1,15 @@
 package lockstep.client;
 
 import io.grpc.Status;
+import java.util.regex.Pattern;
 import java.util.stream.Stream;
 
 /** Why one attempt of a request has failed. */
 final class Failure extends Exception {
   private static final long serialVersionUID = 1;
   static final String SILENCE = "no answer in time";
+  /** What gRPC itself reports when a web server has answered. */
+  private static final Pattern NOT_GRPC = Pattern.compile("(?i)(missing )?(HTTP|GRPC) status");
 
   private final Status.Code code;
   /** The request has reached no member. */
@@ -28,11 +31,15 @@ final class Failure extends Exception {
     return says("invalid auth token", "revision of auth store is old", "user name is empty");
   }
 
+  boolean isUnimplemented() {
+    return code == Status.Code.UNIMPLEMENTED;
+  }
+
   /** Another member, or a later attempt, may succeed. */
   boolean isTransient() {
     return switch (code) {
       case UNAVAILABLE, DEADLINE_EXCEEDED, CANCELLED, INTERNAL -> true;
-      default -> wasNotProposed();
+      default -> wasNotProposed() || NOT_GRPC.matcher(getMessage()).lookingAt();
     };
   }
 
@@ -43,11 +50,11 @@ final class Failure extends Exception {
 
   RefusedException refusal() {
     var hint = needsLogin() ? "; the secret or the user is missing, wrong or revoked" : "";
-    return new RefusedException(getMessage() + hint);
+    return new RefusedException(getMessage() + hint, code == Status.Code.RESOURCE_EXHAUSTED);
   }
 
   private boolean wasNotProposed() {
-    return isUnsent || says(": no leader", ": too many requests", "for learner");
+    return isUnsent || isUnimplemented() || says(": no leader", ": too many requests", "for learner");
   }
 
   private static String describe(Status status) {

@@ -3,57 +3,52 @@ package lockstep.client;
 import static java.util.Objects.requireNonNull;
 import static lockstep.client.Clock.now;
 
+import java.util.List;
+import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.Future;
 import java.util.concurrent.atomic.AtomicBoolean;
+import lockstep.client.HoldStates.State;
 import lockstep.client.LockLostException.Reason;
 
-/** A lock or a term as leader. The client renews it until it ends. Any thread may use or close it. */
+/** A lock, a permit or a term as leader. The client renews it until it ends. Any thread may use or close it. */
 public final class Hold implements AutoCloseable {
-  /** A hold only moves down this list. */
-  private enum State {
-    HELD,
-    FINISHING,
-    SIGNALLED,
-    /** Renewals have stopped. */
-    EXPIRING,
-    /** Commits fail. The key is kept, because the work may still run. */
-    LOST,
-    RELEASED
-  }
-
   /** A shorter hold needs no watch: its release shows whether it has lasted. */
   private static final long WATCH_AFTER = 50 * Clock.MILLISECOND;
 
   /** Completes when the release is over. */
   final CompletableFuture<Void> left = new CompletableFuture<>();
+  final Claim claim;
   private final Contender contender;
+  private final Set<Hold> unreleased;
   private final Threads threads;
   private final Report report;
-  private final boolean isTerm;
   private final CompletableFuture<Void> stopping = new CompletableFuture<>(), signal = new CompletableFuture<>();
   private final AtomicBoolean isLeaving = new AtomicBoolean();
   /** Guards the fields below. A program may synchronize on the hold itself. */
   private final Object monitor = new Object();
-  private State state = State.HELD;
-  /** Why the holder was asked to stop, why it was signalled, and why the hold has ended. */
-  private Reason asked, alarm, ending;
-  private long graceEnd = Long.MAX_VALUE;
-  /** It stays as it is once renewals have stopped, although other holds may renew the lease. */
-  private Lease.State lease;
+  private final HoldStates states;
   private Future<?> timer;
   private boolean isFollowing;
 
-  Hold(Contender contender, Report report, boolean isTerm) {
+  /** The hold is in {@code unreleased} until the program releases it. */
+  Hold(Contender contender, Report report, Set<Hold> unreleased) {
+    this.claim = contender.claim;
     this.contender = contender;
     this.threads = contender.requests.connection.threads;
     this.report = report;
-    this.isTerm = isTerm;
+    this.unreleased = unreleased;
+    this.states = new HoldStates(claim.isTerm(), contender.requests.connection.settings.grace(), this::enter);
   }
 
-  /** Returns the name of the lock or election. */
+  /** Returns the name of the lock, semaphore or election. Of several locks, it returns the first. */
   public String name() {
-    return contender.name;
+    return claim.names().get(0);
+  }
+
+  /** Returns all names that are held. */
+  public List<String> names() {
+    return claim.names();
   }
 
   /** Returns the fencing token. Each later holder has a higher one. */
@@ -83,7 +78,7 @@ public final class Hold implements AutoCloseable {
 
   /** Throws a {@link LockLostException} if the hold has ended. It reads the clock, and sends no request. */
   public void assertHeld() {
-    if (hasReached(State.LOST)) throw new LockLostException(name(), token(), ending);
+    if (hasEnded()) throw new LockLostException(name(), token(), states.ending);
   }
 
   /**
@@ -94,16 +89,18 @@ public final class Hold implements AutoCloseable {
    * @throws InterruptedException if the thread was interrupted before the request was sent
    */
   public long commit(Write... writes) throws InterruptedException {
-    var request = Requests.ifCreatedAt(contender.key, token());
+    var request = Requests.ifCreatedAt(contender.keys, token());
     for (var write : writes) {
-      if (requireNonNull(write, "write").key.startsWith(name() + "/")) {
-        throw new IllegalArgumentException("Cannot write \"" + write.key + "\": every key under \"" + name()
-            + "/\" contends for the lock. Keep data under another prefix.");
+      for (var name : names()) {
+        if (requireNonNull(write, "write").key.startsWith(name + "/")) {
+          throw new IllegalArgumentException("Cannot write \"" + write.key + "\": every key under \"" + name
+              + "/\" contends for the lock. Keep data under another prefix.");
+        }
       }
       request.addSuccess(write.operation);
     }
     // A member would answer an empty transaction from its own state.
-    if (writes.length == 0) request.addSuccess(Requests.get(contender.key));
+    if (writes.length == 0) request.addSuccess(Requests.get(contender.keys.get(0)));
     assertHeld();
     var plan = contender.requests.connection.plan();
     plan.onceIf = this::assertHeld;
@@ -129,22 +126,31 @@ public final class Hold implements AutoCloseable {
   }
 
   void start() {
+    unreleased.add(this);
     contender.onChange = this::update;
     synchronized (monitor) {
       timer = threads.after(WATCH_AFTER, this::tick);
     }
   }
 
-  /** Calls the work, which a signal interrupts. It returns null without a call if the hold is already signalled. */
-  <T, E extends Exception> T run(Work<T, E> work) throws E, InterruptedException {
+  /**
+   * Calls the work, which a signal or {@code cancelled} interrupts. It returns null without a call
+   * if the hold is already signalled. {@code cancelled} may be null.
+   */
+  <T, E extends Exception> T run(Work<T, E> work, CompletableFuture<Void> cancelled) throws E, InterruptedException {
     if (isSignalled()) return null;
+    var leaveSpan = report.enterSpan();
     var interrupter = new Interrupter();
     signal.thenRun(() -> {
-      if (alarm != Reason.RELEASED) interrupter.interrupt();
+      if (wasSignalled()) interrupter.interrupt();
     });
-    var leaveSpan = report.enterSpan();
+    if (cancelled != null) cancelled.thenRun(interrupter::interrupt);
     try {
       return work.run(this);
+    } catch (InterruptedException interrupt) {
+      // Unless this hold has caused it, the interrupt is the caller's. A loss must not replace it.
+      if (!interrupter.end()) Thread.currentThread().interrupt();
+      throw interrupt;
     } finally {
       interrupter.end();
       leaveSpan.run();
@@ -153,9 +159,10 @@ public final class Hold implements AutoCloseable {
 
   /** Returns the loss, or null if the hold has lasted. The release itself may find a loss. */
   LockLostException release() {
+    unreleased.remove(this);
     synchronized (monitor) {
       update();
-      move(State.RELEASED, Reason.RELEASED);
+      states.move(State.RELEASED, Reason.RELEASED);
     }
     leave();
     left.join();
@@ -163,39 +170,34 @@ public final class Hold implements AutoCloseable {
     return loss == null ? null : new LockLostException(name(), token(), loss);
   }
 
-  /** After the release: whether the work was told to stop. */
+  /** After the signal or the release: whether the work was told to stop. */
   boolean wasSignalled() {
-    return alarm != Reason.RELEASED;
+    return states.alarm != Reason.RELEASED;
   }
 
-  /** Work under a lock has an end of its own, but a leader works until it is told to stop. */
+  boolean hasEnded() {
+    return hasReached(State.LOST);
+  }
+
   void askToStop(Reason reason) {
     synchronized (monitor) {
-      if (state != State.HELD) return;
-      asked = reason;
-      graceEnd = now() + contender.requests.connection.settings.grace();
-      move(isTerm ? State.SIGNALLED : State.FINISHING, reason);
-      threads.after(0, this::tick);
+      if (states.askToStop(reason, now())) threads.after(0, this::tick);
     }
   }
 
   private boolean hasReached(State least) {
     synchronized (monitor) {
       update();
-      return state.compareTo(least) >= 0;
+      return states.hasReached(least);
     }
   }
 
   /** Applies what has happened. The program's threads also call it, because after a pause they may run before the timers do. */
   private void update() {
     synchronized (monitor) {
-      if (state.compareTo(State.EXPIRING) < 0) lease = contender.lease.state;
-      if (contender.isRemoved || contender.lease.isGone) move(State.LOST, Reason.REMOVED);
+      if (contender.isRemoved || contender.lease.isGone) states.move(State.LOST, Reason.REMOVED);
       if (contender.isRewritten) askToStop(Reason.STEP_DOWN);
-      long now = now();
-      if (now >= graceEnd) move(isTerm ? State.EXPIRING : State.LOST, asked);
-      if (now >= lease.safeUntil()) move(State.LOST, state == State.EXPIRING ? asked : Reason.UNCONFIRMED);
-      if (now >= lease.expiresAt()) move(State.RELEASED, Reason.UNCONFIRMED);
+      states.advance(now(), contender.lease.state);
     }
   }
 
@@ -204,35 +206,26 @@ public final class Hold implements AutoCloseable {
     synchronized (monitor) {
       update();
       timer.cancel(false);
-      if (state == State.RELEASED) {
-        if (ending != Reason.RELEASED) threads.chore(this::leave);
+      if (states.hasReached(State.RELEASED)) {
+        if (states.ending != Reason.RELEASED) threads.chore(this::leave);
         return;
       }
-      long dueAt = state == State.LOST ? lease.expiresAt() : lease.safeUntil();
-      if (state.compareTo(State.EXPIRING) < 0) dueAt = Math.min(dueAt, graceEnd);
-      timer = threads.after(dueAt - now(), this::tick);
+      timer = threads.after(states.dueAt() - now(), this::tick);
       if (isFollowing) return;
       isFollowing = true;
     }
     contender.follow();
   }
 
-  private void move(State to, Reason reason) {
-    while (state.compareTo(to) < 0) {
-      state = State.values()[state.ordinal() + 1];
-      switch (state) {
-        case FINISHING -> stopping.complete(null);
-        case SIGNALLED -> {
-          alarm = reason;
-          signal.complete(null);
-        }
-        case EXPIRING -> contender.lease.stopRenewing(contender);
-        case LOST -> {
-          ending = reason;
-          if (reason != Reason.RELEASED) threads.log(() -> report.lost(reason));
-        }
-        default -> { }
+  private void enter(State state) {
+    switch (state) {
+      case FINISHING -> stopping.complete(null);
+      case SIGNALLED -> signal.complete(null);
+      case EXPIRING -> contender.lease.stopRenewing(contender);
+      case LOST -> {
+        if (states.ending != Reason.RELEASED) threads.log(() -> report.lost(states.ending));
       }
+      default -> { }
     }
   }
 
@@ -250,7 +243,7 @@ public final class Hold implements AutoCloseable {
   }
 
   private Reason loss() {
-    if (ending != Reason.RELEASED) return ending;
+    if (states.ending != Reason.RELEASED) return states.ending;
     return contender.isRemoved ? Reason.REMOVED : null;
   }
 

@@ -5,50 +5,22 @@ import static lockstep.client.Clock.SECOND;
 import static lockstep.client.Clock.now;
 
 import com.google.protobuf.ByteString;
-import io.etcd.jetcd.api.LeaseGrantRequest;
-import io.etcd.jetcd.api.LeaseGrpc;
-import io.etcd.jetcd.api.LeaseKeepAliveRequest;
-import io.etcd.jetcd.api.LeaseRevokeRequest;
 import java.util.HashSet;
 import java.util.List;
 import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.Semaphore;
+import lockstep.wire.LeaseGrantRequest;
+import lockstep.wire.LeaseRequest;
 
 /** One lease. A thread of its own grants it, renews it while a contender needs that, and revokes it. */
 final class Lease {
-  /**
-   * What the cluster has last confirmed. The cluster starts a TTL no earlier than the request was
-   * sent, and never ends a lease early. So all times count from {@code sentAt}, not from the reply.
-   *
-   * @param refusal why the cluster has refused the last grant or renewal, or null
-   * @param replaced completes when a newer state replaces this one, or when the lease is gone
-   */
-  record State(long id, long ttl, long margin, long sentAt, String refusal, CompletableFuture<Void> replaced) {
-    /** How long a holder may work after a renewal. */
-    long window() {
-      return ttl - (margin == 0 ? ttl / 3 : margin);
-    }
-
-    long safeUntil() {
-      return sentAt + window();
-    }
-
-    long expiresAt() {
-      return sentAt + ttl;
-    }
-
-    State confirmed(long id, long ttlSeconds, long sentAt) {
-      return new State(id, ttlSeconds * SECOND, margin, sentAt, null, new CompletableFuture<>());
-    }
-  }
-
   private static final long IDLE_MAX = 5 * SECOND;
   /** The server recognizes contenders' numbers of up to nine digits. */
   private static final int NUMBER_MAX = 999_999_999;
 
   final CompletableFuture<Void> revoked = new CompletableFuture<>();
-  volatile State state;
+  volatile LeaseState state;
   /** The lease is known to be gone, or has no more contenders. */
   volatile boolean isGone;
   private final Requests requests;
@@ -56,7 +28,7 @@ final class Lease {
   private final Semaphore wake = new Semaphore(0);
   /** The contenders that have not left, and those that need renewals. */
   private final Set<Contender> users = new HashSet<>(), renewers = new HashSet<>();
-  private int number;
+  private int number, keys;
   private long usedAt;
   /** A retired lease takes no new contender, and is revoked after its last one. */
   private boolean isRetired, isRenewalDemanded;
@@ -64,14 +36,16 @@ final class Lease {
   Lease(Requests requests, long ttl, long margin) {
     this.requests = requests;
     this.connection = requests.connection;
-    this.state = new State(0, ttl, margin, Clock.NEVER, null, new CompletableFuture<>());
+    this.state = LeaseState.ungranted(ttl, margin);
   }
 
   /** Returns the contender's number, which is never used twice, or 0 if it needs another lease. */
   synchronized int admit(Contender contender, int room) {
+    int more = contender.claim.names().size();
     boolean isStale = state.id() != 0 && now() >= state.safeUntil();
-    if (isStale || users.size() >= room || number >= NUMBER_MAX) retire();
+    if (isStale || keys + more > room || number >= NUMBER_MAX) retire();
     if (isRetired) return 0;
+    keys += more;
     users.add(contender);
     renewers.add(contender);
     return ++number;
@@ -82,7 +56,7 @@ final class Lease {
   }
 
   synchronized void free(Contender contender) {
-    users.remove(contender);
+    if (users.remove(contender)) keys -= contender.claim.names().size();
     usedAt = now();
     if (isRetired) retire();
   }
@@ -104,17 +78,13 @@ final class Lease {
     for (var contender : all) contender.onChange.run();
   }
 
-  /**
-   * Returns whether a hold that is due then would have nine tenths of its window. It renews earlier
-   * than that, so that in steady use no hold has to wait.
-   */
+  /** Returns whether a hold may start that is due then, and renews the lease if it is not fresh for long. */
   synchronized boolean freshen(long dueAt) {
-    long age = dueAt - state.sentAt(), limit = state.window() / 10;
-    if (age > limit / 2 && !isRenewalDemanded) {
+    if (dueAt > state.freshenAt() && !isRenewalDemanded) {
       isRenewalDemanded = true;
       wake.release();
     }
-    return age <= limit;
+    return dueAt <= state.freshUntil();
   }
 
   void run() throws InterruptedException {
@@ -138,7 +108,7 @@ final class Lease {
         var deleted = requests.run(Requests.delete(key, false));
         if (!mayReturn) return;
         var changed = new CompletableFuture<Void>();
-        var watch = requests.watch(deleted, key, () -> changed.complete(null));
+        var watch = requests.watch(deleted, List.of(key), () -> changed.complete(null));
         changed.runAfterEither(revoked, () -> {
           connection.threads.chore(watch::close);
           sweep(key, true);
@@ -149,22 +119,22 @@ final class Lease {
     });
   }
 
-  /** Also retires an idle lease. With the default margin, it renews every quarter of the TTL. */
+  /** Also retires an idle lease. */
   private synchronized long nextRenewalIn() {
     if (users.isEmpty() && now() - usedAt >= IDLE_MAX) retire();
     if (isRenewalDemanded) return 0;
-    long dueIn = state.sentAt() + state.window() * 3 / 8 - now();
+    long dueIn = state.renewAt() - now();
     return renewers.isEmpty() && dueIn <= 0 ? IDLE_MAX / 5 : Math.min(dueIn, IDLE_MAX);
   }
 
   private void renew() throws InterruptedException {
-    State last = state, next = last;
+    LeaseState last = state, next = last;
     var plan = connection.plan();
-    plan.patience = Math.min(last.window() / 5, Connection.ATTEMPT);
+    plan.step = Math.min(last.window() / 5, TimeLimits.STEP);
     try {
       next = connection.call(plan, last.id() == 0 ? this::grant : this::keepAlive);
     } catch (RefusedException refused) {
-      next = new State(last.id(), last.ttl(), last.margin(), last.sentAt(), refused.getMessage(), new CompletableFuture<>());
+      next = last.refused(refused);
     } catch (LockstepException unanswered) {
       // The holders' timers decide when it is too late.
     }
@@ -178,29 +148,29 @@ final class Lease {
       state = next;
     }
     if (next != last) last.replaced().complete(null);
-    if (hasFailed) NANOSECONDS.sleep(Connection.PAUSE);
+    if (hasFailed) NANOSECONDS.sleep(TimeLimits.PAUSE);
   }
 
-  private State grant(Session session, long limit) throws Failure, InterruptedException {
+  private LeaseState grant(Session session, long limit) throws Failure, InterruptedException {
     long sentAt = now();
-    var request = LeaseGrantRequest.newBuilder().setTTL(state.ttl() / SECOND).build();
-    var reply = session.call(LeaseGrpc.getLeaseGrantMethod(), request, limit);
-    return state.confirmed(reply.getID(), reply.getTTL(), sentAt);
+    var request = LeaseGrantRequest.newBuilder().setTtl(state.ttl() / SECOND).build();
+    var reply = session.call(Methods.GRANT, request, limit);
+    return state.confirmed(reply.getId(), reply.getTtl(), sentAt);
   }
 
   /** Each renewal has its own stream, and so a deadline and the current login. */
-  private State keepAlive(Session session, long limit) throws Failure, InterruptedException {
+  private LeaseState keepAlive(Session session, long limit) throws Failure, InterruptedException {
     long sentAt = now();
-    var request = LeaseKeepAliveRequest.newBuilder().setID(state.id()).build();
-    return state.confirmed(state.id(), session.call(LeaseGrpc.getLeaseKeepAliveMethod(), request, limit).getTTL(), sentAt);
+    var request = LeaseRequest.newBuilder().setId(state.id()).build();
+    return state.confirmed(state.id(), session.call(Methods.KEEP_ALIVE, request, limit).getTtl(), sentAt);
   }
 
   /** Deletes the keys that are still there, and makes a late join fail. */
   private void revoke() throws InterruptedException {
-    var request = LeaseRevokeRequest.newBuilder().setID(state.id()).build();
+    var request = LeaseRequest.newBuilder().setId(state.id()).build();
     for (boolean isDue = state.id() != 0; isDue; ) {
       try {
-        connection.call(connection.plan(), (session, limit) -> session.call(LeaseGrpc.getLeaseRevokeMethod(), request, limit));
+        connection.call(connection.plan(), (session, limit) -> session.call(Methods.REVOKE, request, limit));
         return;
       } catch (LockstepException failure) {
         isDue = failure instanceof UnreachableException && now() < state.expiresAt();

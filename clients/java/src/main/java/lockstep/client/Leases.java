@@ -29,7 +29,7 @@ final class Leases {
     int number = lease == null ? 0 : lease.admit(contender, room);
     if (number == 0) {
       lease = new Lease(requests, terms.ttl(), terms.margin());
-      number = lease.admit(contender, 1);
+      number = lease.admit(contender, Claim.NAMES_MAX);
       if (room == 0) lease.retire();
       start(terms, lease);
     }

@@ -7,7 +7,7 @@ import java.net.InetAddress;
 import java.net.UnknownHostException;
 import java.time.Duration;
 
-/** The options of a lock or an election. They are immutable: each method returns a copy. */
+/** The options of a lock, a semaphore or an election. They are immutable: each method returns a copy. */
 public final class LockOptions {
   /** 146 years, which can still be added to the clock. */
   static final long FOREVER = Long.MAX_VALUE / 2;
@@ -51,6 +51,7 @@ public final class LockOptions {
   public LockOptions withOwner(String owner) {
     Arguments.require(!Arguments.text("owner", owner).startsWith(READER_MARK),
         "owner must not begin with \"" + READER_MARK + "\", a reader's mark");
+    Arguments.require(!Claim.PERMITS_IN_VALUE.matcher(owner).lookingAt(), "owner must not begin with \"semaphore/NUMBER \", a semaphore's mark");
     return new LockOptions(ttl, margin, wait, owner);
   }
 

@@ -2,20 +2,14 @@ package lockstep.client;
 
 import static java.util.Objects.requireNonNull;
 import static lockstep.client.Clock.SECOND;
-import static lockstep.client.Clock.now;
 
-import com.google.protobuf.ByteString;
-import io.etcd.jetcd.api.KeyValue;
-import io.etcd.jetcd.api.PutRequest;
-import io.etcd.jetcd.api.RangeRequest;
-import io.grpc.ChannelCredentials;
-import io.grpc.TlsChannelCredentials;
 import java.time.Duration;
+import java.util.Collection;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
-import java.util.concurrent.CompletableFuture;
-import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.atomic.AtomicBoolean;
+import java.util.function.Consumer;
 import java.util.function.Function;
 
 /**
@@ -27,7 +21,7 @@ public final class LockstepClient implements AutoCloseable {
   /** The settings of a client. */
   public static final class Builder {
     private String endpoints = "127.0.0.1:2379", secret, user, password;
-    private ChannelCredentials tls;
+    private Tls tls;
     private long timeout = 10 * SECOND, grace = 5 * SECOND;
     private Tracer tracer;
 
@@ -40,10 +34,9 @@ public final class LockstepClient implements AutoCloseable {
       return this;
     }
 
-    /** Turns TLS on, with {@link TlsChannelCredentials}. Without this, https:// trusts the JVM's CAs. */
-    public Builder tls(ChannelCredentials tls) {
-      Arguments.require(requireNonNull(tls, "tls") instanceof TlsChannelCredentials, "tls must come from TlsChannelCredentials");
-      this.tls = tls;
+    /** Turns TLS on. Without this, https:// trusts the JVM's CAs. */
+    public Builder tls(Tls tls) {
+      this.tls = requireNonNull(tls, "tls");
       return this;
     }
 
@@ -79,36 +72,38 @@ public final class LockstepClient implements AutoCloseable {
       return this;
     }
 
-    /** Returns a client once a member with a quorum has answered. */
-    public LockstepClient connect() throws InterruptedException {
+    /** Returns a client at once, even while the cluster is down. It connects on first use. */
+    public LockstepClient build() {
       Arguments.require(secret == null || user == null, "Give a secret or a user, not both");
       var settings = new Connection.Settings(Endpoint.parseAll(endpoints, tls), secret, user, password, timeout, grace);
-      var requests = new Requests(new Connection(settings));
+      return new LockstepClient(new Requests(new Connection(settings)), tracer);
+    }
+
+    /** Returns a client once a member with a quorum has answered. */
+    public LockstepClient connect() throws InterruptedException {
+      var client = build();
       try {
-        requests.probe();
+        client.requests.probe();
+        return client;
       } catch (RuntimeException | InterruptedException failure) {
-        requests.connection.close();
+        client.close();
         throw failure;
       }
-      requests.connection.threads.start(requests::probeWhileQuiet);
-      return new LockstepClient(requests, tracer);
     }
   }
 
   private final Requests requests;
-  private final Threads threads;
-  private final Contender.Shared shared;
-  private final Tracer tracer;
-  /** How to stop each wait, hold and configuration, by the future of its end. Its monitor guards {@code isClosing}. */
-  private final Map<CompletableFuture<Void>, Runnable> running = new ConcurrentHashMap<>();
-  private final CompletableFuture<Void> closed = new CompletableFuture<>();
-  private volatile boolean isClosing;
+  private final Holds holds;
+  private final Elections elections;
+  private final Keys keys;
+  private final AtomicBoolean isStatusWanted = new AtomicBoolean();
 
   private LockstepClient(Requests requests, Tracer tracer) {
     this.requests = requests;
-    this.threads = requests.connection.threads;
-    this.shared = new Contender.Shared(requests, new Leases(requests), new ConcurrentHashMap<>());
-    this.tracer = tracer;
+    this.holds = new Holds(requests, tracer);
+    this.elections = new Elections(requests, holds);
+    this.keys = new Keys(requests);
+    requests.connection.threads.start(requests::probeWhileQuiet);
   }
 
   /** Returns a builder whose only endpoint is 127.0.0.1:2379. */
@@ -128,19 +123,29 @@ public final class LockstepClient implements AutoCloseable {
    * @throws LockLostException if the hold has not lasted until the work ended. It has the work's exception as suppressed.
    */
   public <T, E extends Exception> T withLock(String name, LockOptions options, Work<T, E> work) throws E, InterruptedException {
-    requireNonNull(work, "work");
-    var hold = acquire(name, options, false);
-    T result;
-    try {
-      result = hold.run(work);
-    } catch (Throwable failure) {
-      var loss = hold.release();
-      if (loss == null || failure instanceof Error) throw failure;
-      loss.addSuppressed(failure);
-      throw loss;
-    }
-    hold.close();
-    return result;
+    return holds.with(Claim.lock(name, options), work);
+  }
+
+  /**
+   * Like {@link #withLock(String, LockOptions, Work)} for up to 40 names. It takes all or none, as one
+   * hold with one token. Callers cannot deadlock, in whatever order they list the names.
+   */
+  public <T, E extends Exception> T withLocks(Collection<String> names, LockOptions options, Work<T, E> work) throws E, InterruptedException {
+    return holds.with(Claim.locks(names, options), work);
+  }
+
+  /**
+   * Like {@link #withLock(String, LockOptions, Work)} for one of so many permits. All callers must pass
+   * the same number. Holders have different tokens, so protect their writes with {@link Hold#commit}.
+   */
+  public <T, E extends Exception> T withSemaphore(String name, int permits, LockOptions options, Work<T, E> work)
+      throws E, InterruptedException {
+    return holds.with(Claim.semaphore(name, permits, options), work);
+  }
+
+  /** Like {@link #lock(String, LockOptions)} for one of so many permits. */
+  public Hold semaphore(String name, int permits, LockOptions options) throws InterruptedException {
+    return holds.acquire(Claim.semaphore(name, permits, options));
   }
 
   /** Like {@link #lock(String, LockOptions)}, with the default options. */
@@ -153,7 +158,7 @@ public final class LockstepClient implements AutoCloseable {
    * closed. A loss interrupts no thread, so check {@link Hold#isSignalled}.
    */
   public Hold lock(String name, LockOptions options) throws InterruptedException {
-    return acquire(name, options, false);
+    return holds.acquire(Claim.lock(name, options));
   }
 
   /** Like {@link #tryLock(String, LockOptions)}, with the default options. */
@@ -172,63 +177,118 @@ public final class LockstepClient implements AutoCloseable {
   }
 
   /**
-   * Runs the work on this thread in each term as leader. The work must end when it is interrupted,
-   * and this method then campaigns again. It ends when the work ends by itself, when the client
-   * closes, or when the program interrupts this thread. In an outage, it logs errors and keeps trying.
+   * Runs the work in each term as leader, on a new thread, while this thread waits. The work must end when
+   * it is interrupted, and this method then campaigns again. It ends when the work ends by itself, when the
+   * client closes, or when the program interrupts this thread, which also interrupts the work.
+   * While the cluster is unreachable or full, it logs why and keeps trying.
    */
   public <E extends Exception> void lead(String name, LockOptions options, Work<?, E> work) throws E, InterruptedException {
-    requireNonNull(work, "work");
-    Arguments.require(requireNonNull(options, "options").wait == LockOptions.FOREVER, "lead takes no wait; interrupt it instead");
-    if (isClosing) throw new ClientClosedException();
-    for (Hold hold; (hold = campaign(name, options)) != null; ) {
-      try {
-        hold.run(work);
-        hold.release();
-        if (!hold.wasSignalled()) return;
-      } catch (Throwable failure) {
-        // After the signal, any exception is the work's way to stop. And a fenced resource can
-        // notice a loss before this client does.
-        boolean isLost = hold.release() != null;
-        boolean wasStopped = hold.wasSignalled() || isLost && !(failure instanceof InterruptedException);
-        if (!wasStopped || failure instanceof Error) throw failure;
-      }
-    }
+    elections.lead(Claim.term(name, options), work);
   }
 
   /** Returns the current leader of an election. */
   public Optional<Leader> leader(String name) throws InterruptedException {
-    return oldestContender(name).map(LockstepClient::leaderOf);
+    return elections.leader(name);
+  }
+
+  /**
+   * Follows an election until the result or the client is closed. It returns at once, and waits out an outage.
+   * The listener gets the current leader, and then each change. Before its first call, the value is empty.
+   */
+  public Config<Optional<Leader>> leaders(String name, Consumer<? super Optional<Leader>> listener) {
+    var leaders = new Config<Optional<Leader>>(requests, Arguments.text("name", name) + "/", Optional.empty(), queue -> {
+      var leader = Elections.leaderAmong(name, queue);
+      return new Config.Input<>(leader, () -> leader);
+    });
+    leaders.onChange(listener);
+    tracked(leaders).startInBackground();
+    return leaders;
   }
 
   /** Asks the current leader to stop its work and release, and returns that leader. */
   public Optional<Leader> requestStepDown(String name) throws InterruptedException {
-    var leader = oldestContender(name);
-    if (leader.isPresent()) {
-      // Writing the key unchanged frees nothing. Its holder sees a version that it did not write.
-      var key = leader.get().getKey();
-      var rewrite = Requests.put(PutRequest.newBuilder().setKey(key).setIgnoreValue(true).setIgnoreLease(true));
-      requests.txn(requests.connection.plan(), Requests.ifCreatedAt(key, leader.get().getCreateRevision()).addSuccess(rewrite));
-    }
-    return leader.map(LockstepClient::leaderOf);
+    return elections.requestStepDown(name);
   }
 
   /** Returns a key's value from a linearizable read. */
   public Optional<byte[]> get(String key) throws InterruptedException {
-    var found = requests.run(Requests.get(Arguments.bytes("key", key))).keys(0);
-    return found.stream().findFirst().map(KeyValue::getValue).map(ByteString::toByteArray);
+    return entry(key).map(Entry::value);
+  }
+
+  /** Like {@link #get}, with the revision that {@link #putIf} and {@link #deleteIf} take. */
+  public Optional<Entry> entry(String key) throws InterruptedException {
+    return keys.entry(key);
+  }
+
+  /** Returns the keys that begin with a prefix, in the order of their bytes, from one linearizable read. */
+  public List<Entry> list(String prefix) throws InterruptedException {
+    return keys.list(prefix);
+  }
+
+  /**
+   * Sets a key, and returns its new revision.
+   *
+   * @throws UnknownOutcomeException if the request was sent and not answered. It is not repeated.
+   */
+  public long put(String key, byte[] value) throws InterruptedException {
+    return keys.put(Write.put(key, value), null);
+  }
+
+  /** Like {@link #put(String, byte[])}, with UTF-8 text. */
+  public long put(String key, String value) throws InterruptedException {
+    return keys.put(Write.put(key, value), null);
+  }
+
+  /**
+   * Like {@link #put(String, byte[])}, if the key was last written at this revision. With 0, the key must not exist.
+   *
+   * @throws ConflictException otherwise
+   */
+  public long putIf(String key, byte[] value, long revision) throws InterruptedException {
+    return keys.put(Write.put(key, value), revision);
+  }
+
+  /** Like {@link #putIf(String, byte[], long)}, with UTF-8 text. */
+  public long putIf(String key, String value, long revision) throws InterruptedException {
+    return keys.put(Write.put(key, value), revision);
+  }
+
+  /** Deletes a key, and returns whether it existed. It fails like {@link #put(String, byte[])}. */
+  public boolean delete(String key) throws InterruptedException {
+    return keys.delete(key, null);
+  }
+
+  /** Like {@link #delete}, with the condition of {@link #putIf(String, byte[], long)}. */
+  public boolean deleteIf(String key, long revision) throws InterruptedException {
+    return keys.delete(key, revision);
   }
 
   /**
    * Reads the keys under a prefix, and follows them until the configuration or the client is closed.
    *
    * @param parse makes the value from the keys, whose names lack the prefix. If its first call throws,
-   *     so does this method. Later calls run in the background, and an exception there keeps the last value.
+   *     so does this method. Later calls run in the background, and whatever they throw keeps the last value.
    */
   public <T> Config<T> config(String prefix, Function<Map<String, byte[]>, T> parse) throws InterruptedException {
-    var config = new Config<>(requests, Arguments.text("prefix", prefix), requireNonNull(parse, "parse"));
-    track(config.closed, config::close);
+    var config = tracked(Config.ofValues(requests, prefix, null, parse));
     config.start();
     return config;
+  }
+
+  /**
+   * Like {@link #config(String, Function)}, but returns at once, even while the cluster is down.
+   * The value is {@code initial} until the keys have been read and parsed.
+   */
+  public <T> Config<T> config(String prefix, T initial, Function<Map<String, byte[]>, T> parse) {
+    var config = tracked(Config.ofValues(requests, prefix, initial, parse));
+    config.startInBackground();
+    return config;
+  }
+
+  /** Returns at once. From its first call on, an idle client probes its member every second or two, so that it stays current. */
+  public ClientStatus status() {
+    if (!isStatusWanted.getAndSet(true)) requests.listeners.incrementAndGet();
+    return holds.status();
   }
 
   /**
@@ -237,108 +297,11 @@ public final class LockstepClient implements AutoCloseable {
    */
   @Override
   public void close() {
-    synchronized (running) {
-      if (!isClosing) threads.start(this::finishClosing);
-      isClosing = true;
-    }
-    running.values().forEach(Runnable::run);
-    boolean isInterrupted = Thread.interrupted();
-    try {
-      Clock.await(closed, now() + requests.connection.settings.grace() + 2 * SECOND);
-    } catch (InterruptedException interrupt) {
-      isInterrupted = true;
-    }
-    if (isInterrupted) Thread.currentThread().interrupt();
+    holds.close();
   }
 
-  private void finishClosing() throws InterruptedException {
-    List<CompletableFuture<Void>> ends;
-    synchronized (running) {
-      ends = List.copyOf(running.keySet());
-    }
-    ends.forEach(CompletableFuture::join);
-    shared.leases().close();
-    requests.connection.close();
-    closed.complete(null);
-  }
-
-  private void track(CompletableFuture<Void> end, Runnable stop) {
-    synchronized (running) {
-      if (isClosing) throw new ClientClosedException();
-      running.put(end, stop);
-    }
-    end.thenRun(() -> running.remove(end));
-  }
-
-  /** Returns null when the client closes. */
-  private Hold campaign(String name, LockOptions options) throws InterruptedException {
-    while (true) {
-      try {
-        return acquire(name, options, true);
-      } catch (ClientClosedException closing) {
-        return null;
-      } catch (UnreachableException outage) {
-        Report.cannotCampaign(name, outage);
-      }
-    }
-  }
-
-  private Hold acquire(String name, LockOptions options, boolean isTerm) throws InterruptedException {
-    Arguments.text("name", name);
-    Arguments.require(requireNonNull(options, "options").margin <= options.ttl - SECOND / 2, "margin must be at least 500 ms below ttl");
-    var report = new Report(tracer, name, isTerm, options.wait == 0);
-    var interrupter = new Interrupter();
-    var left = new CompletableFuture<Void>();
-    track(left, interrupter::interrupt);
-    var contender = new Contender(shared, name, options);
-    try {
-      report.waiting();
-      // A contender that loses its key or its lease joins again at the tail.
-      for (long giveUpAt = now() + options.wait; !contender.acquire(giveUpAt); contender = new Contender(shared, name, options)) {
-        contender.leave();
-      }
-      if (interrupter.end()) throw new ClientClosedException();
-      report.granted(contender.token);
-    } catch (Throwable failure) {
-      boolean isClosed = interrupter.end();
-      abandon(contender, left);
-      report.gaveUp(isClosed ? new ClientClosedException() : failure);
-      if (isClosed) throw new ClientClosedException();
-      throw failure;
-    }
-    var hold = new Hold(contender, report, isTerm);
-    hold.start();
-    Runnable stop = () -> hold.askToStop(LockLostException.Reason.CLOSED);
-    running.put(left, stop);
-    if (isClosing) stop.run();
-    hold.left.thenRun(() -> left.complete(null));
-    return hold;
-  }
-
-  /** The process may exit after the exception, so the waiter gets a moment to leave the queue. */
-  private void abandon(Contender contender, CompletableFuture<Void> left) {
-    threads.start(() -> {
-      contender.leave();
-      left.complete(null);
-    });
-    try {
-      Clock.await(left, now() + SECOND);
-    } catch (InterruptedException interrupt) {
-      Thread.currentThread().interrupt();
-    }
-  }
-
-  private Optional<KeyValue> oldestContender(String name) throws InterruptedException {
-    var keys = Requests.prefix(Arguments.text("name", name) + "/")
-        .setSortTarget(RangeRequest.SortTarget.CREATE).setSortOrder(RangeRequest.SortOrder.ASCEND);
-    for (long limit = 1; ; limit *= Contender.WIDER) {
-      var queue = requests.run(Requests.range(keys.setLimit(limit))).reply().getResponses(0).getResponseRange();
-      var oldest = queue.getKvsList().stream().filter(kv -> !Contender.isNested(name, kv)).findFirst();
-      if (oldest.isPresent() || !queue.getMore()) return oldest;
-    }
-  }
-
-  private static Leader leaderOf(KeyValue kv) {
-    return new Leader(kv.getValue().toStringUtf8(), kv.getCreateRevision());
+  private <T> Config<T> tracked(Config<T> config) {
+    holds.track(config.closed, config::close);
+    return config;
   }
 }

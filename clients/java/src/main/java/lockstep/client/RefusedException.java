@@ -4,7 +4,11 @@ package lockstep.client;
 public final class RefusedException extends LockstepException {
   private static final long serialVersionUID = 1;
 
-  RefusedException(String message) {
+  /** The refusal ends when the cluster or the tenant has space again. */
+  final boolean isQuota;
+
+  RefusedException(String message, boolean isQuota) {
     super(message);
+    this.isQuota = isQuota;
   }
 }

@@ -5,55 +5,49 @@ import static lockstep.client.Clock.now;
 import java.util.LinkedHashMap;
 import java.util.Map;
 import java.util.Set;
+import java.util.TreeMap;
 import java.util.concurrent.atomic.AtomicBoolean;
 import lockstep.client.LockLostException.Reason;
-import org.slf4j.Logger;
-import org.slf4j.LoggerFactory;
 import org.slf4j.event.Level;
-import org.slf4j.spi.LoggingEventBuilder;
 
 /**
  * The log records and spans of one wait and its hold. They contain no secret, no value and no text
  * of the program's exceptions. Messages repeat the main facts, because many layouts omit key-value pairs.
  */
 final class Report {
-  private static final Logger LOG = LoggerFactory.getLogger("lockstep");
   /** A longer wait is logged at INFO. */
   private static final long SLOW_WAIT = Clock.SECOND;
   private static final Set<String> FAILURES = Set.of("lost", "failed", "release-failed");
 
   private final Tracer tracer;
-  private final String name;
-  private final boolean isTerm, isTry;
+  private final Claim claim;
   private final AtomicBoolean isLossReported = new AtomicBoolean();
   private Tracer.Span span;
   private long token, since;
 
   /** {@code tracer} may be null. */
-  Report(Tracer tracer, String name, boolean isTerm, boolean isTry) {
+  Report(Tracer tracer, Claim claim) {
     this.tracer = tracer;
-    this.name = name;
-    this.isTerm = isTerm;
-    this.isTry = isTry;
+    this.claim = claim;
   }
 
   static void connected(String endpoint) {
-    event(Level.INFO, "connect").addKeyValue("endpoint", endpoint).log("Connected to {}", endpoint);
+    Log.write(Level.INFO, "connect", Map.of("endpoint", endpoint), "Connected to {}", endpoint);
   }
 
   static void failedOver(String endpoint, String why) {
-    event(Level.WARN, "failover").addKeyValue("endpoint", endpoint).addKeyValue("reason", why)
-        .log("Trying the next member, because {} failed: {}", endpoint, why);
+    Log.write(Level.WARN, "failover", new TreeMap<>(Map.of("endpoint", endpoint, "reason", why)),
+        "Trying the next member, because {} failed: {}", endpoint, why);
   }
 
-  static void cannotCampaign(String name, UnreachableException outage) {
-    event(Level.ERROR, "wait").addKeyValue("name", name).addKeyValue("kind", "election").addKeyValue("outcome", "failed")
-        .log("Cannot campaign for {}, and will keep trying. {}", quoted(name), outage.getMessage());
+  static void cannotCampaign(String name, LockstepException failure) {
+    Log.write(Level.ERROR, "wait", new TreeMap<>(Map.of("name", name, "kind", "election", "outcome", "failed")),
+        "Cannot campaign for {}, and will keep trying. {}", quoted(name), failure.getMessage());
   }
 
-  static void configFailed(String prefix, String what, Exception failure, long revision) {
-    event(Level.WARN, "config").addKeyValue("name", prefix).addKeyValue("revision", revision)
-        .log("For the configuration {}, {} threw {} at revision {}", quoted(prefix), what, failure.getClass().getName(), revision);
+  static void configFailed(String prefix, String what, Throwable failure, long revision) {
+    Log.write(Level.WARN, "config", new TreeMap<>(Map.of("name", prefix, "revision", revision)),
+        "For the configuration {}, {} threw {} at revision {}", quoted(prefix), what, failure.getClass().getName(), revision);
   }
 
   void waiting() {
@@ -63,7 +57,7 @@ final class Report {
 
   void gaveUp(Throwable failure) {
     var outcome = "failed";
-    if (failure instanceof LockBusyException) outcome = isTry ? "busy" : "timeout";
+    if (failure instanceof LockBusyException) outcome = claim.options().wait == 0 ? "busy" : "timeout";
     else if (failure instanceof ClientClosedException || failure instanceof InterruptedException) outcome = "cancelled";
     endWait("wait", "Stopped waiting for {} after {} ms: " + outcome, outcome);
   }
@@ -75,7 +69,7 @@ final class Report {
   }
 
   Runnable enterSpan() {
-    return span == null ? () -> {} : span.enter(!isTerm);
+    return span == null ? () -> {} : span.enter(!claim.isTerm());
   }
 
   void lost(Reason reason) {
@@ -97,10 +91,8 @@ final class Report {
   }
 
   private void log(Level level, String event, String message, String outcome, Reason reason) {
-    if (!LOG.isEnabledForLevel(level)) return;
-    var record = event(level, event);
-    facts(outcome, reason).forEach(record::addKeyValue);
-    record.log(message, quoted(name), (now() - since) / Clock.MILLISECOND, token);
+    if (!Log.isEnabled(level)) return;
+    Log.write(level, event, facts(outcome, reason), message, quoted(claim.title()), (now() - since) / Clock.MILLISECOND, token);
   }
 
   private void start(String spanName) {
@@ -114,16 +106,12 @@ final class Report {
 
   private Map<String, String> facts(String outcome, Reason reason) {
     var facts = new LinkedHashMap<String, String>();
-    facts.put("name", name);
-    facts.put("kind", isTerm ? "election" : "lock");
+    facts.put("name", claim.title());
+    facts.put("kind", claim.kind());
     if (token != 0) facts.put("token", Long.toString(token));
     if (outcome != null) facts.put("outcome", outcome);
     if (reason != null) facts.put("reason", reason.toString());
     return facts;
-  }
-
-  private static LoggingEventBuilder event(Level level, String event) {
-    return LOG.atLevel(level).addKeyValue("event", event);
   }
 
   /** A name may come from the program's users, and must not forge a line of the log. */

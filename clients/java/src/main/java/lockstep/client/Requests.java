@@ -5,21 +5,21 @@ import static lockstep.client.Clock.SECOND;
 import static lockstep.client.Clock.now;
 
 import com.google.protobuf.ByteString;
-import io.etcd.jetcd.api.Compare;
-import io.etcd.jetcd.api.DeleteRangeRequest;
-import io.etcd.jetcd.api.KeyValue;
-import io.etcd.jetcd.api.LeaseGrpc;
-import io.etcd.jetcd.api.LeaseTimeToLiveRequest;
-import io.etcd.jetcd.api.PutRequest;
-import io.etcd.jetcd.api.RangeRequest;
-import io.etcd.jetcd.api.RequestOp;
-import io.etcd.jetcd.api.TxnRequest;
-import io.etcd.jetcd.api.TxnResponse;
 import io.grpc.Status;
 import java.util.List;
+import java.util.TreeSet;
 import java.util.concurrent.Semaphore;
 import java.util.concurrent.atomic.AtomicInteger;
 import java.util.concurrent.atomic.AtomicLong;
+import lockstep.wire.Compare;
+import lockstep.wire.DeleteRangeRequest;
+import lockstep.wire.KeyValue;
+import lockstep.wire.LeaseRequest;
+import lockstep.wire.PutRequest;
+import lockstep.wire.RangeRequest;
+import lockstep.wire.RequestOp;
+import lockstep.wire.TxnRequest;
+import lockstep.wire.TxnResponse;
 
 /** Builds and sends transactions, and probes a quiet member. */
 final class Requests {
@@ -52,7 +52,11 @@ final class Requests {
   }
 
   Answer run(RequestOp... operations) throws InterruptedException {
-    return txn(connection.plan(), TxnRequest.newBuilder().addAllSuccess(List.of(operations)));
+    return run(List.of(operations));
+  }
+
+  Answer run(List<RequestOp> operations) throws InterruptedException {
+    return txn(connection.plan(), TxnRequest.newBuilder().addAllSuccess(operations));
   }
 
   Answer txn(Connection.Plan plan, TxnRequest.Builder builder) throws InterruptedException {
@@ -60,7 +64,7 @@ final class Requests {
     long since = now();
     // Time spent queued behind requests that the cluster answered does not count.
     while (!turns.tryAcquire(timeLeft(plan, since), NANOSECONDS)) {
-      if (timeLeft(plan, since) <= 0) throw connection.unreachable();
+      if (timeLeft(plan, since) <= 0) throw connection.health.unreachable();
     }
     try {
       plan.timeout = timeLeft(plan, since);
@@ -73,19 +77,25 @@ final class Requests {
     }
   }
 
-  /** Runs {@code changed} when the key may differ from the answer, perhaps more than once. */
-  Watches.Watch watch(Answer read, ByteString key, Runnable changed) {
-    var watch = read.session().watches.add(key, ByteString.EMPTY, read.revision(), events -> {
-      if (!events.isEmpty()) changed.run();
+  /**
+   * Runs {@code changed} when one of the keys may differ from the answer, perhaps more than once.
+   * Several keys take one watch, of the range from the first to the last.
+   */
+  Watches.Watch watch(Answer read, List<ByteString> keys, Runnable changed) {
+    var awaited = new TreeSet<>(ByteString.unsignedLexicographicalComparator());
+    awaited.addAll(keys);
+    var end = keys.size() == 1 ? ByteString.EMPTY : awaited.last().concat(ByteString.copyFrom(new byte[1]));
+    var watch = read.session().watches.add(awaited.first(), end, read.revision(), events -> {
+      if (events.stream().anyMatch(event -> awaited.contains(event.getKv().getKey()))) changed.run();
     });
-    watch.ended.thenRun(() -> connection.threads.after(Connection.PAUSE, changed)); // The next watch may be refused too.
+    watch.ended.thenRun(() -> connection.threads.after(TimeLimits.PAUSE, changed)); // The next watch may be refused too.
     return watch;
   }
 
   /** Sends a linearizable request that any user may send. */
   void probe() throws InterruptedException {
-    var request = LeaseTimeToLiveRequest.getDefaultInstance();
-    connection.call(connection.plan(), (session, limit) -> session.call(LeaseGrpc.getLeaseTimeToLiveMethod(), request, limit));
+    var request = LeaseRequest.getDefaultInstance();
+    connection.call(connection.plan(), (session, limit) -> session.call(Methods.TIME_TO_LIVE, request, limit));
   }
 
   /**
@@ -94,9 +104,9 @@ final class Requests {
    * Holders need no probe, because they renew.
    */
   void probeWhileQuiet() throws InterruptedException {
-    for (; !connection.isClosed; NANOSECONDS.sleep(SECOND)) {
-      if (listeners.get() == 0 && !connection.isSuspect || now() - connection.answeredAt < SECOND) continue;
-      connection.isSuspect = false;
+    for (; !connection.sessions.isClosed; NANOSECONDS.sleep(SECOND)) {
+      if (listeners.get() == 0 && !connection.health.isSuspect || now() - connection.health.answeredAt < SECOND) continue;
+      connection.health.isSuspect = false;
       try {
         probe();
       } catch (LockstepException failure) {
@@ -106,7 +116,7 @@ final class Requests {
   }
 
   private long timeLeft(Connection.Plan plan, long since) {
-    return Math.max(since, connection.answeredAt) + plan.timeout - now();
+    return Math.max(since, connection.health.answeredAt) + plan.timeout - now();
   }
 
   /** Notices a cluster that has lost its data, and so issues tokens again. */
@@ -116,7 +126,7 @@ final class Requests {
     // Counting past this client's revision proves nothing: others may have seen more.
     revision.accumulateAndGet(RAISED_REVISION_MIN, Math::max);
     var failure = new Failure(Status.UNKNOWN.withDescription(WENT_BACKWARDS), false);
-    connection.fail(answer.session(), failure);
+    connection.sessions.fail(answer.session(), failure);
     throw failure;
   }
 
@@ -136,10 +146,11 @@ final class Requests {
     return RequestOp.newBuilder().setRequestDeleteRange(DeleteRangeRequest.newBuilder().setKey(key).setPrevKv(returnsKey)).build();
   }
 
-  /** Starts a transaction that compares a key's create revision, which is 0 if the key does not exist. */
-  static TxnRequest.Builder ifCreatedAt(ByteString key, long revision) {
-    return TxnRequest.newBuilder()
-        .addCompare(Compare.newBuilder().setKey(key).setTarget(Compare.CompareTarget.CREATE).setCreateRevision(revision));
+  /** Starts a transaction that compares the keys' create revisions, which are 0 for a key that does not exist. */
+  static TxnRequest.Builder ifCreatedAt(List<ByteString> keys, long revision) {
+    var request = TxnRequest.newBuilder();
+    for (var key : keys) request.addCompare(Compare.newBuilder().setKey(key).setTarget(Compare.CompareTarget.CREATE).setCreateRevision(revision));
+    return request;
   }
 
   /** UTF-8 has no byte 0xff, so the last byte cannot overflow. */

@@ -2,16 +2,10 @@ package lockstep.client;
 
 import static java.util.concurrent.TimeUnit.NANOSECONDS;
 
-import io.etcd.jetcd.api.AuthGrpc;
-import io.etcd.jetcd.api.AuthenticateRequest;
-import io.etcd.jetcd.api.KVGrpc;
-import io.etcd.jetcd.api.TxnRequest;
-import io.etcd.jetcd.api.TxnResponse;
 import io.grpc.Attributes;
 import io.grpc.CallOptions;
 import io.grpc.ClientCall;
 import io.grpc.ClientStreamTracer;
-import io.grpc.Context;
 import io.grpc.Grpc;
 import io.grpc.ManagedChannel;
 import io.grpc.Metadata;
@@ -25,6 +19,9 @@ import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ExecutionException;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.function.BiConsumer;
+import lockstep.wire.AuthenticateRequest;
+import lockstep.wire.TxnRequest;
+import lockstep.wire.TxnResponse;
 
 /**
  * One gRPC channel to one member, with one login. Each failover makes a new session. So a dead
@@ -53,21 +50,21 @@ final class Session {
       channel = Grpc.newChannelBuilder(new URI("dns", "", "/" + address, null).toString(), to.security())
           .disableServiceConfigLookUp().defaultServiceConfig(SHUFFLE_ADDRESSES).directExecutor()
           .userAgent("lockstep-client-java").maxInboundMessageSize(Integer.MAX_VALUE).build();
-    } catch (URISyntaxException | RuntimeException unusable) { // For example, a key that does not parse.
-      throw new Failure(Status.INVALID_ARGUMENT.withCause(unusable), false);
+    } catch (URISyntaxException | RuntimeException unusable) {
+      throw new Failure(Status.UNAVAILABLE.withCause(unusable), true);
     }
   }
 
   /** A transaction that must not be repeated is a call of its own, which can show that it was never sent. */
   TxnResponse txn(TxnRequest request, boolean isRepeatable, long limit) throws Failure, InterruptedException {
     boolean isPipelined = isRepeatable && pipeline.isOffered() && request.getSerializedSize() <= Pipeline.REQUEST_BYTES_MAX;
-    return isPipelined ? pipeline.txn(request, limit) : call(KVGrpc.getTxnMethod(), request, limit);
+    return isPipelined ? pipeline.txn(request, limit) : call(Methods.TXN, request, limit);
   }
 
   void logIn(String user, String password, long limit) throws Failure, InterruptedException {
     var request = AuthenticateRequest.newBuilder().setName(user).setPassword(password).build();
     try {
-      token = call(AuthGrpc.getAuthenticateMethod(), request, limit).getToken();
+      token = call(Methods.AUTHENTICATE, request, limit).getToken();
     } catch (Failure failure) {
       if (!failure.says("authentication is not enabled")) throw failure;
     }
@@ -109,16 +106,10 @@ final class Session {
     var headers = new Metadata();
     headers.put(HAS_LEADER, "true");
     if (token != null) headers.put(TOKEN, token);
-    // The caller may be serving a gRPC call of its own, whose end would cancel this one.
-    var callers = Context.ROOT.attach();
-    try {
-      var call = channel.newCall(method, options);
-      call.start(listener, headers);
-      call.request(Integer.MAX_VALUE);
-      return call;
-    } finally {
-      Context.ROOT.detach(callers);
-    }
+    var call = channel.newCall(method, options);
+    call.start(listener, headers);
+    call.request(Integer.MAX_VALUE);
+    return call;
   }
 
   /** Ends the streams. Other calls may still be answered, until their deadlines. */

@@ -1,12 +1,6 @@
 package lockstep.client;
 
 import com.google.protobuf.ByteString;
-import io.etcd.jetcd.api.Event;
-import io.etcd.jetcd.api.WatchCancelRequest;
-import io.etcd.jetcd.api.WatchCreateRequest;
-import io.etcd.jetcd.api.WatchGrpc;
-import io.etcd.jetcd.api.WatchRequest;
-import io.etcd.jetcd.api.WatchResponse;
 import io.grpc.CallOptions;
 import io.grpc.ClientCall;
 import io.grpc.Metadata;
@@ -19,6 +13,11 @@ import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.ConcurrentLinkedQueue;
 import java.util.function.Consumer;
+import lockstep.wire.Event;
+import lockstep.wire.WatchCancelRequest;
+import lockstep.wire.WatchCreateRequest;
+import lockstep.wire.WatchRequest;
+import lockstep.wire.WatchResponse;
 
 /** All watches of a session, on one stream. The monitor guards the sending side of that stream. */
 final class Watches extends ClientCall.Listener<WatchResponse> {
@@ -96,7 +95,7 @@ final class Watches extends ClientCall.Listener<WatchResponse> {
 
   private synchronized void send(WatchRequest.Builder request, Watch created) {
     if (isClosed) return;
-    if (stream == null) stream = session.open(WatchGrpc.getWatchMethod(), CallOptions.DEFAULT, this);
+    if (stream == null) stream = session.open(Methods.WATCH, CallOptions.DEFAULT, this);
     if (created != null) creating.add(created);
     stream.sendMessage(request.build());
   }

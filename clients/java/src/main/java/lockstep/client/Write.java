@@ -4,8 +4,8 @@ import static java.nio.charset.StandardCharsets.UTF_8;
 import static java.util.Objects.requireNonNull;
 
 import com.google.protobuf.ByteString;
-import io.etcd.jetcd.api.PutRequest;
-import io.etcd.jetcd.api.RequestOp;
+import lockstep.wire.PutRequest;
+import lockstep.wire.RequestOp;
 
 /** A part of a {@linkplain Hold#commit commit}. */
 public final class Write {
