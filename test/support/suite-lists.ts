@@ -57,6 +57,7 @@ export const COSTLY: readonly string[] = [
     'system/command-line',
     'system/default-ports',
     'system/deploy',
+    'system/empty-majority',
     'system/failed-apply',
     'system/fourth-adapter',
     'system/lock-command',

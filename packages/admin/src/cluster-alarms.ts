@@ -30,6 +30,19 @@ export function clusterAlarms(facts: ClusterFacts): Alarm[] {
   ];
 }
 
+/** While the members form two clusters, the remedies of these would destroy the earlier one. */
+const MISLEADING = ['member-down', 'different-state'];
+
+/** Puts `started-empty` first, and leaves out the alarms that only follow from it. */
+export function withoutConsequences(alarms: Alarm[]): Alarm[] {
+  const causes = alarms.filter(({ id }) => id === 'started-empty');
+  if (causes.length === 0) return alarms;
+  return [
+    ...causes,
+    ...alarms.filter((one) => !causes.includes(one) && !MISLEADING.includes(one.id)),
+  ];
+}
+
 function quorumAlarms({ quorum, members, status }: ClusterFacts): Alarm[] {
   if (quorum) return [];
   const voters = members.filter(({ id }) => status.configuration.voters.includes(id));
@@ -73,9 +86,11 @@ function memberAlarms({ id, name, reachable, lag = 0 }: MemberView, facts: Clust
   }
   const error = facts.connectionError(id);
   const reason = `${name} is unreachable at ${record.peerAddress}${error ? ` (${error})` : ''}.`;
-  const remedy =
-    `Start ${name}, or check the network to its peer port. ` +
-    'If its data is lost, replace it (docs/operations/membership.md).';
+  const ifDown = hasStarted(record)
+    ? 'If its data is lost, replace it (docs/operations/membership.md).'
+    : `It has never joined this cluster. If the members have run before, the others have started ` +
+      `on empty disks, and ${name} may have the only copy of the data (docs/operations/recovery.md).`;
+  const remedy = `Start ${name}, or check the network to its peer port. ${ifDown}`;
   return [{ id: 'member-down', ...about, reason, remedy, command: 'lockstep status' }];
 }
 

@@ -14,7 +14,7 @@ import { type Audit, describeAct } from './audit.ts';
 import { backupAlarms } from './backup/monitoring.ts';
 import { BridgeMonitor, type BridgeMonitorOptions } from './bridges/bridge-monitor.ts';
 import { ClientMonitor } from './clients/client-monitor.ts';
-import { clusterAlarms } from './cluster-alarms.ts';
+import { clusterAlarms, withoutConsequences } from './cluster-alarms.ts';
 import { ClusterJournal } from './cluster-journal.ts';
 import type { Instruments } from './instruments.ts';
 import { decodeReport, encodeReport, type MemberReport, REPORT_GOSSIP } from './member-report.ts';
@@ -119,11 +119,11 @@ export class ClusterMonitor {
     const members = state.members().map((record) => this.#memberView(record, status));
     const reports = members.flatMap(({ id }) => this.#recent(id, status)?.report ?? []);
     const connectionError = (id: MemberId) => instruments?.connectionFailures.get(id)?.reason;
-    const alarms = [
+    const alarms = withoutConsequences([
       ...clusterAlarms({ state, status, quorum, members, connectionError }),
       ...(this.bridges?.alarms() ?? []),
       ...distinct([...this.#ownAlarms(status), ...reports.flatMap((report) => report.alarms)]),
-    ];
+    ]);
     return {
       at: clock.wallMs(),
       clusterId: state.clusterId.toString(16).padStart(16, '0'),

@@ -1,16 +1,18 @@
 // An empty data directory may be a lost or unmounted one. A cluster formed there would grant held
-// locks again, with old tokens. See docs/decisions/0026-deliberate-bootstrap.md.
+// locks again, so its tokens start from the clock. See docs/decisions/0026-deliberate-bootstrap.md.
 import { statSync } from 'node:fs';
 import { setTimeout } from 'node:timers/promises';
 import { ApiError, type ApiRoute } from '@lockstep/admin';
 import type { Point } from '@lockstep/backup';
 import type { LockstepError, Revision } from '@lockstep/model';
-import { revisionFloor } from '@lockstep/state-machine';
+import { isRemote } from '../adapters/port.ts';
+import { addressesOf } from '../settings/option-value.ts';
 import { BUMP_MAX } from '../settings/options.ts';
 import type { Settings } from '../settings/settings.ts';
 import { hasPermit } from './bootstrap-permit.ts';
+import { initialClusterOf } from './initial-cluster.ts';
 import { nodeClock } from './node-ports.ts';
-import { plannedFloor } from './revision-floor.ts';
+import { clockFloor, plannedFloor } from './revision-floor.ts';
 
 /** Then the member exits, because only a new container or service may see a late mount. */
 const WAIT_MS_MAX = 600_000;
@@ -111,9 +113,11 @@ export class BootstrapGate {
     const slow: Archived = { objection: 'its backup target has not answered yet' };
     const late = setTimeout(ARCHIVE_PATIENCE_MS, slow, { ref: false });
     const { objection } = await Promise.race([this.#readArchive(), late]);
-    if (objection !== undefined || this.#settings['manual-bootstrap'] !== 'true') return objection;
-    if (!hasPermit(this.#settings['data-dir'])) return 'manual-bootstrap is set';
-    const { revision, basis } = revisionFloor({ revision: 1, wall: 0 }, nodeClock.wallMs());
+    if (objection !== undefined) return objection;
+    const isManual = this.#settings['manual-bootstrap'] === 'true';
+    if (isManual && !hasPermit(this.#settings['data-dir'])) return 'manual-bootstrap is set';
+    if (!isManual && isAllOnLoopback(this.#settings)) return undefined;
+    const { revision, basis } = clockFloor();
     if (basis === 'wrong-clock') return 'its clock is wrong';
     this.floor ??= revision;
     return undefined;
@@ -134,6 +138,15 @@ export class BootstrapGate {
     );
     return this.#archived;
   }
+}
+
+/** Such a cluster counts from 1, as test suites and tutorials expect. */
+export function isAllOnLoopback(settings: Settings): boolean {
+  const own = Object.entries(settings)
+    .filter(([name]) => /^(listen|advertise)-/.test(name))
+    .flatMap(([, value]) => addressesOf(value));
+  const peers = initialClusterOf(settings).members.map(({ dialAddress }) => dialAddress);
+  return ![...own, ...peers].some(isRemote);
 }
 
 const floorAbove = (highest: Point | undefined, bump: number): Revision =>

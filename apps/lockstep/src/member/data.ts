@@ -1,4 +1,3 @@
-import { randomUUID } from 'node:crypto';
 import { accessSync, constants, existsSync, mkdirSync, rmSync, statSync } from 'node:fs';
 import { dirname, join, resolve } from 'node:path';
 import { setTimeout } from 'node:timers/promises';
@@ -11,6 +10,7 @@ import { unwatched } from '../client/stall-limit.ts';
 import type { Settings } from '../settings/settings.ts';
 import { BootstrapGate } from './bootstrap-gate.ts';
 import { PERMIT_FILE } from './bootstrap-permit.ts';
+import { newDirectoryId } from './directory-id.ts';
 import {
   hex64,
   type InitialCluster,
@@ -213,7 +213,7 @@ async function openOrCreate(
   const initial = await begin();
   const { ids, floor } = initial;
   const identity = {
-    uuid: randomUUID(),
+    uuid: newDirectoryId(),
     name: initial.self.name,
     member: initial.self.id,
     cluster: hex64(initial.clusterId),

@@ -1,8 +1,8 @@
 import type { Credentials } from '@lockstep/listener';
-import { LockstepError, type MemberId } from '@lockstep/model';
+import { LockstepError, type MemberId, type Revision } from '@lockstep/model';
 import { formatAddress, parseCluster } from '../settings/option-value.ts';
 import type { Settings } from '../settings/settings.ts';
-import type { BootstrapGate } from './bootstrap-gate.ts';
+import { type BootstrapGate, isAllOnLoopback } from './bootstrap-gate.ts';
 import {
   hex64,
   type InitialCluster,
@@ -14,6 +14,7 @@ import {
   withoutRoles,
 } from './initial-cluster.ts';
 import { askPeers, type ClusterDescription, type DescribedMember } from './introduction.ts';
+import { clockFloor } from './revision-floor.ts';
 
 /** A joining member asks this many times, once a second, before it gives up. */
 const ASKS_MAX = 30;
@@ -32,8 +33,11 @@ export async function bootstrapOrJoin(
   const initial = initialClusterOf(settings);
   const { members, self } = initial;
   const others = members.filter(({ id }) => id !== self.id).map((member) => member.dialAddress);
-  const asFirst = async (): Promise<InitialCluster | undefined> =>
-    (await gate.isOpen()) ? { ...initial, floor: gate.floor } : undefined;
+  async function asFirst(): Promise<InitialCluster | undefined> {
+    if (!(await gate.isOpen())) return undefined;
+    if (gate.floor !== undefined) say(formingText(settings));
+    return { ...initial, floor: gate.floor };
+  }
   if (isEnsemble(initial.text)) {
     return (
       (await enterEnsemble(settings, initial, say, () => askPeers(others, credentials))) ??
@@ -45,7 +49,9 @@ export async function bootstrapOrJoin(
     const refusal = bootstrapRefusal(initial, descriptions);
     if (refusal !== undefined) throw refusal;
     const peer = descriptions.find((one) => one.members.some(({ id }) => id === self.id));
-    return peer === undefined ? asFirst() : { ...initial, floor: gate.floor ?? peer.floor };
+    return peer === undefined
+      ? asFirst()
+      : { ...initial, floor: gate.floor ?? floorBeside(peer, settings) };
   }
   const noAnswer = new LockstepError('NO_PEER_ANSWERS', others.join(', ') || "'--initial-cluster'");
   if (settings['manual-bootstrap'] === 'true') {
@@ -69,6 +75,15 @@ export async function bootstrapOrJoin(
   }
   throw noAnswer;
 }
+
+const formingText = ({ name, 'data-dir': path }: Settings): string =>
+  `${name} has no data in ${path}, and forms a new cluster, whose tokens start from the clock. ` +
+  'If it has run before, its volume is lost or not mounted: stop it, and see ' +
+  'docs/operations/recovery.md.';
+
+/** Any initial member may become the first leader, which commits the floor. */
+const floorBeside = (peer: ClusterDescription, settings: Settings): Revision | undefined =>
+  peer.floor ?? (isAllOnLoopback(settings) ? undefined : clockFloor().revision);
 
 const refusedText = ({ name }: InitialMember, refusal: string): string =>
   `The cluster does not take ${name} for a member. Once it is added, ${refusal}.`;
@@ -118,7 +133,7 @@ export function entryIntoEnsemble(
   const own = [initial, withoutRoles(initial)].find(
     ({ clusterId, self }) => hex64(clusterId) === newest.cluster && self.id === record.id,
   );
-  if (own !== undefined) return { ...own, floor: newest.floor };
+  if (own !== undefined) return { ...own, floor: floorBeside(newest, settings) };
   return withOwnAddresses(joiningFrom(settings, initial, newest), settings);
 }
 

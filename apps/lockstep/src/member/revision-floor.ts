@@ -10,6 +10,7 @@ import {
   revisionFloor,
 } from '@lockstep/state-machine';
 import type { Logger } from 'pino';
+import { nodeClock } from './node-ports.ts';
 
 const WARNINGS: Record<RevisionFloor['basis'], string | undefined> = {
   clock: undefined,
@@ -40,6 +41,10 @@ function floorOf(state: Reached, nowMs: number, highest: Reached | undefined): R
   const [own, other] = [revisionFloor(state, nowMs), revisionFloor(highest ?? state, nowMs)];
   return other.revision > own.revision ? other : own;
 }
+
+/** The floor of a cluster that starts now, without data. */
+export const clockFloor = (): RevisionFloor =>
+  revisionFloor({ revision: 1, wall: 0 }, nodeClock.wallMs());
 
 /** Makes the first leader commit the revision floor. `index` is 0 for a cluster without data. */
 export function restoredStart(

@@ -35,7 +35,7 @@ export function peerRefusal(
   const bound = record?.dataDirectory ?? '';
   if (bound !== '' && bound !== dataDirectory) {
     probe('other data directory refused');
-    return `member ${member} is bound to another data directory: remove it and add it again`;
+    return `member ${member} is bound to another data directory: check the members' volumes`;
   }
   const former = removed.find((each) => each.dataDirectory === dataDirectory);
   if (former === undefined || dataDirectory === '') return undefined;

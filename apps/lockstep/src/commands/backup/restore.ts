@@ -1,4 +1,4 @@
-import { createHash, randomUUID } from 'node:crypto';
+import { createHash } from 'node:crypto';
 import { join } from 'node:path';
 import { BoltReader, importCommands } from '@lockstep/adapter-etcd';
 import { isWrittenByEtcd } from '@lockstep/adapter-etcd/internal';
@@ -14,6 +14,7 @@ import {
 import { EXTENSIONS } from '../../adapters/registry.ts';
 import { printJson, shellWord } from '../../client/output.ts';
 import { Progress } from '../../client/progress.ts';
+import { newDirectoryId } from '../../member/directory-id.ts';
 import {
   configurationOf,
   hex64,
@@ -161,7 +162,7 @@ async function restoreLocked(
   const floor = plannedFloor(made, nodeClock.wallMs(), bump, highest);
   file.checkFloor?.(floor.revision);
   const identity = {
-    uuid: randomUUID(),
+    uuid: newDirectoryId(),
     name,
     member: made.member,
     cluster: hex64(clusterId),

@@ -309,16 +309,17 @@ export async function serve(
   background.push(hintPeerAddresses(replica, initial), startWait);
   if (backup !== undefined) background.push(backup);
   const seeding = new OptionSeeding(replica, nodeClock, seeds);
-  const { uuid } = data.directory.identity;
-  const membership = watchMembership(
+  const membership = watchMembership({
     replica,
     initial,
-    uuid,
-    electionMsOf(settings),
-    security.peers,
-    (reason) => die(reason, log),
-    known.heard,
-  );
+    dataDirectory: data.directory.identity.uuid,
+    intervalMs: electionMsOf(settings),
+    credentials: security.peers,
+    describe: () => describe()!,
+    ended: (reason) => die(reason, log),
+    heard: known.heard,
+  });
+  monitor.addCheck(membership.alarms);
   const openness = watchUnprotectedPorts(adapters, context, zoo, unnamedPorts);
   const space = new SpaceMonitor(replica, nodeClock, log, memoryLimit);
   const release = (): Promise<void> => journal.flush().then(() => data.release());

@@ -1,6 +1,7 @@
 // Turns what `doctor` observed into findings: the members' alarms, and what only a client sees.
 import type { ClusterStatus, MemberStatus } from '@lockstep/admin';
 import type { Alarm } from '@lockstep/admin/api';
+import { withoutConsequences } from '@lockstep/admin/internal';
 import type { AdminFailure } from '../../../client/admin-failure.ts';
 import { formatMs, shellWord } from '../../../client/output.ts';
 import { alarmInText } from '../../../member/apply-failure.ts';
@@ -55,7 +56,7 @@ export function diagnose(
     const key = JSON.stringify([finding.id, finding.member, about]);
     if (!distinct.has(key)) distinct.set(key, finding);
   }
-  const all = [...distinct.values()];
+  const all = withoutConsequences([...distinct.values()]);
   return [
     ...all.filter(({ level }) => level === 'error'),
     ...all.filter(({ level }) => level !== 'error'),

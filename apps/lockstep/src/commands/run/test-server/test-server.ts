@@ -7,10 +7,11 @@ import { join } from 'node:path';
 import { LockMonitor } from '@lockstep/admin';
 import { createRaft } from '@lockstep/raft';
 import { caughtUp, submitted } from '@lockstep/replica';
-import { encodeAdvanceRevision, revisionFloor } from '@lockstep/state-machine';
+import { encodeAdvanceRevision } from '@lockstep/state-machine';
 import { ADAPTERS } from '../../../adapters/registry.ts';
 import { removeTree } from '../../../client/remove-tree.ts';
 import { watchForStall } from '../../../client/stall-limit.ts';
+import { clockFloor } from '../../../member/revision-floor.ts';
 import { parseAddress } from '../../../settings/option-value.ts';
 import { PROTOCOLS } from '../../../settings/options.ts';
 import { resolveSettings } from '../../../settings/settings.ts';
@@ -58,8 +59,7 @@ export async function runTestServer(): Promise<void> {
   raft!.campaign();
   await caughtUp(replica);
   // As after a restore, tokens start from the clock, above those of earlier runs.
-  const floor = revisionFloor({ revision: 0, wall: 0 }, Date.now());
-  await submitted(replica, encodeAdvanceRevision(floor.revision));
+  await submitted(replica, encodeAdvanceRevision(clockFloor().revision));
 
   const locks = new LockMonitor(
     replica,
