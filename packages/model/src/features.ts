@@ -128,6 +128,10 @@ export const FEATURES = {
   etcdMove: [10, "A cluster restored from etcd's directories keeps its id, and agrees on hashes."],
 
   issuedTokens: [11, 'By default, a fenced write refuses a token that was never issued.'],
+  consulMachines: [
+    11,
+    'Each client address has its own Consul node name, and its own service ids.',
+  ],
 } as const satisfies Record<string, readonly [level: number, change: string]>;
 
 /**

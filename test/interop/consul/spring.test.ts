@@ -1,12 +1,14 @@
 // Spring Cloud Consul Config with default settings. It polls four prefixes in turn, once a second,
 // each with a wait of 55 s. Three of them are empty here, as in most programs.
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
+import { connect } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { expect, it, onTestFinished } from 'vitest';
 import { JVM_FLAGS } from '../../support/java.ts';
 import { freePort } from '../../support/ports.ts';
+import { Relay, splice } from '../../support/relay.ts';
 import { isLong } from '../../support/rounds.ts';
 import { TOOLS } from '../../support/tools.ts';
 import { until } from '../../support/until.ts';
@@ -31,9 +33,17 @@ async function stage() {
   const port = await freePort();
 
   async function start(host: string, properties: readonly string[]): Promise<Command> {
+    // The member must see each instance at the address of its own host.
+    const member = Number((await ours.followerAddress()).split(':')[1]);
+    const relay = await Relay.open((client) =>
+      splice(client, connect({ host: '127.0.0.1', port: member, localAddress: host })),
+    );
+    onTestFinished(() => relay.close());
     const settings = [
       'spring.application.name=shop',
-      `spring.config.import=consul:${await ours.followerAddress()}`,
+      `spring.config.import=consul:${relay.address}`,
+      'spring.cloud.consul.host=127.0.0.1',
+      `spring.cloud.consul.port=${relay.port}`,
       `server.address=${host}`,
       `server.port=${port}`,
       `spring.cloud.consul.discovery.hostname=${host}`,

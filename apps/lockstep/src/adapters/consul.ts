@@ -80,8 +80,8 @@ export function sharedSessionAlarms(replica: Replica): Alarm[] {
         `${host} and ${other} seem to share the Consul session ${session}, which holds ` +
         `${shown(key)}. Both may act as the leader.`,
       remedy:
-        "All clients of a member have the same node name, so a library must not reuse its node's " +
-        'session. Give each machine its own session name; see docs/guides/from-consul.md.',
+        'Finish any upgrade, and restart both programs, so that each reads its own node name. If ' +
+        'this lasts, give each machine its own session name; see docs/compatibility/consul.md.',
       command: 'lockstep locks',
     },
   ];

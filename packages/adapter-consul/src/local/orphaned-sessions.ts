@@ -2,6 +2,7 @@ import type { ByteString, MemberId, Revision } from '@lockstep/model';
 import type { StateView } from '@lockstep/state-machine';
 import { leaseOfSession, SESSIONS } from '../state/keyspaces.ts';
 import { heldKeyAt } from '../state/locks/recognize.ts';
+import { memberOf } from '../state/machines.ts';
 import { SESSION_CHECKS } from '../state/services/records.ts';
 import { bytesOf } from '../wire/json.ts';
 
@@ -35,7 +36,8 @@ export class OrphanedSessions {
       const [held] = state.eachLeaseKey(lease);
       const { keyspace, key } = held!;
       const { node } = state.get(SESSIONS, id)!.value;
-      if (holders.push({ id, node, key: heldKeyAt(keyspace, key) }) === LISTED_MAX) break;
+      if (holders.push({ id, node: memberOf(node), key: heldKeyAt(keyspace, key) }) === LISTED_MAX)
+        break;
     }
     return holders;
   }
@@ -51,8 +53,9 @@ export class OrphanedSessions {
     const gone = [...this.#names].filter(([id]) => !names.has(id)).map(([, name]) => bytesOf(name));
     this.#names = names;
     for (const [id, { value, createRevision }] of state.eachRecord(SESSIONS)) {
-      const wasReplaced = createRevision <= seenAt && gone.includes(value.node);
-      if ((wasReplaced || !present.has(value.node)) && neverEnds(state, id)) this.#ids.add(id);
+      const member = memberOf(value.node);
+      const wasReplaced = createRevision <= seenAt && gone.includes(member);
+      if ((wasReplaced || !present.has(member)) && neverEnds(state, id)) this.#ids.add(id);
     }
   }
 }

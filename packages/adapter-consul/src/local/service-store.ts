@@ -1,6 +1,7 @@
 import { fromByteString } from '@lockstep/model';
 import type { KeyStore } from '@lockstep/replica';
 import { addressOf, encodeDeregister } from '../procedures/services.ts';
+import { plainId } from '../state/machines.ts';
 import { CATALOG } from '../state/services/catalog.ts';
 import { textOf } from '../wire/json.ts';
 
@@ -14,7 +15,7 @@ export const consulServiceStore: KeyStore = {
     const record = state.get(CATALOG, key);
     if (record === undefined) return undefined;
     const { value: item, createRevision, modRevision, lease, deadline } = record;
-    const facts = { [item.kind]: textOf(item.id), address: textOf(addressOf(item)) };
+    const facts = { [item.kind]: textOf(plainId(item.id)), address: textOf(addressOf(item)) };
     const [text, more] =
       item.kind === 'service'
         ? [item.details, { tags: textOf(item.tags) }]

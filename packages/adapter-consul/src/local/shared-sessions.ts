@@ -1,8 +1,8 @@
-// Some election libraries list the sessions, and reuse the one with their agent's node name. In
-// Consul each machine has its own agent. Here all clients of a member have one node name, so a
-// second machine adopts the leader's session and leads too. Its requests are valid, so the member
-// can only notice the pattern: two hosts list the sessions, one acquires a key, and the other
-// acquires it with the same session, or reads it without having created a session of its own.
+// Some election libraries list the sessions, and reuse one. If such a library ignores the node, or
+// has a member's name as its node, a second machine adopts the leader's session and leads too.
+// Its requests are valid, so the member can only notice the pattern: two hosts list the sessions,
+// one acquires a key, and the other acquires it with the same session, or reads it without having
+// created a session of its own.
 // A monitor also lists and reads, so a reader counts only if it has asked for its node name.
 import type { ByteString } from '@lockstep/model';
 import type { Replica } from '@lockstep/replica';

@@ -10,7 +10,9 @@ import {
 } from '@lockstep/model';
 import { SINCE } from '@lockstep/model/internal';
 import type { Procedure, Transaction } from '@lockstep/state-machine';
+import { isPinned, pinnedId, plainId } from '../state/machines.ts';
 import { checksOf, find, isLive, putCheck, putService, remove } from '../state/services/catalog.ts';
+import { claimId, findOwn } from '../state/services/pinning.ts';
 import {
   type Check,
   checkKey,
@@ -98,8 +100,29 @@ const continued = (service: Service, { node, host }: Service = service): Service
   host: service.address === '' ? service.host : host,
 });
 
+/** The registration with the ids under which it is stored. */
+function withStoredIds(tx: Transaction, asked: Registration): Registration {
+  if (tx.featureLevel < SINCE.consulMachines) return asked;
+  const given = asked.service;
+  const service = given && {
+    ...given,
+    id: claimId(tx, given, (former) => addressOf(former) !== addressOf(given)),
+  };
+  const checks = asked.checks.map((one): Check => {
+    const owner = service ?? findOwn(tx, 'service', pinnedId(one.serviceId, one))?.[1].value;
+    const check = { ...one, serviceId: owner?.id ?? one.serviceId };
+    // A check of an unknown service is refused, and must pin nothing.
+    if (owner === undefined && one.serviceId !== '') return check;
+    const id = isPinned(check.serviceId)
+      ? pinnedId(check.id, check)
+      : claimId(tx, check, (former) => !continues(former, check));
+    return { ...check, id };
+  });
+  return { ...asked, service, checks };
+}
+
 function runRegister(tx: Transaction, asked: Registration): ServiceFault | undefined {
-  const { service, checks, replacesChecks } = asked;
+  const { service, checks, replacesChecks } = withStoredIds(tx, asked);
   const id = service?.id ?? checks[0]?.serviceId ?? '';
   const former = find(tx, 'service', id);
   if (!service && !former && id !== '') return { fault: 'unknown', kind: 'service', id };
@@ -163,9 +186,9 @@ export const report: Procedure<Report, ServiceFault | undefined> = {
     id: reader.byteString(),
     output: reader.byteString(),
   })),
-  describe: ({ id }) => ({ keys: [id] }),
+  describe: ({ id }) => ({ keys: [plainId(id)] }),
   run(tx, { id, status, output }) {
-    const found = find(tx, 'check', id);
+    const found = findOwn(tx, 'check', id);
     if (!found?.[1].value.ttlMs) return { fault: 'unknown', kind: 'check', id };
     putCheck(tx, found[0], { ...found[1].value, status, output });
     return undefined;
@@ -188,9 +211,9 @@ export const deregister: Procedure<Removal, ServiceFault | undefined> = {
     kind: readFlag(reader) ? 'check' : 'service',
     id: reader.byteString(),
   })),
-  describe: ({ id }) => ({ keys: [id] }),
+  describe: ({ id }) => ({ keys: [plainId(id)] }),
   run(tx, { kind, id }) {
-    const found = find(tx, kind, id);
+    const found = findOwn(tx, kind, id);
     if (found === undefined) return { fault: 'unknown', kind, id };
     remove(tx, found);
     return undefined;

@@ -15,7 +15,8 @@ import { tenantOf } from '@lockstep/tenants';
 import { vacate } from '../state/entry-writes.ts';
 import { leaseOfSession, SESSION_LEASE, SESSIONS, type Session } from '../state/keyspaces.ts';
 import { heldKeyAt, holdOf, holdPlaceOf } from '../state/locks/recognize.ts';
-import { CATALOG, find } from '../state/services/catalog.ts';
+import { CATALOG } from '../state/services/catalog.ts';
+import { findOwn } from '../state/services/pinning.ts';
 import { SESSION_CHECKS } from '../state/services/records.ts';
 import { visibleSession } from '../state/tenant-view.ts';
 import { ProcedureId } from './ids.ts';
@@ -92,7 +93,7 @@ export const createSessionWithChecks: Procedure<Required<NewSession>, CreateResu
     const owner = tenant?.id ?? 0;
     const leases: LeaseHandle[] = [];
     for (const check of new Set(asked.checks)) {
-      const [key = '', record] = find(tx, 'check', check) ?? [];
+      const [key = '', record] = findOwn(tx, 'check', check) ?? [];
       const lease = record && tx.lease(record.lease);
       // A tenant's report must be able to end the session, so both leases have one owner.
       const isOwn = lease

@@ -1,6 +1,6 @@
 // Status endpoints. A member acts as both a Consul server and its own agent.
 import { type Call, jsonReply } from '../wire/call.ts';
-import { type Context, hostOf, nodeName } from './context.ts';
+import { type Context, hostOf, originOf } from './context.ts';
 
 /** The version whose behaviour this port follows. */
 const VERSION = '1.7.3';
@@ -30,7 +30,9 @@ export function getSelf(context: Context, call: Call): void {
   const { replica, datacenter } = context;
   const self = replica.state.members().find(({ id }) => id === replica.member);
   const [, host = '', port = 0] = /^\[?(.*?)\]?:(\d+)$/.exec(self?.peerAddress ?? '') ?? [];
-  const name = nodeName(context);
+  const { node: name, host: client } = originOf(context, call);
+  // Vault announces this address as its own.
+  const Addr = name === self?.name ? host : client;
   send(call, {
     Config: {
       Datacenter: datacenter,
@@ -39,7 +41,7 @@ export function getSelf(context: Context, call: Call): void {
       Version: VERSION,
       SessionTTLMin: context.sessionTtlMinMs * 1e6,
     },
-    Member: { Name: name, Addr: host, Port: Number(port), Status: MEMBER_ALIVE },
+    Member: { Name: name, Addr, Port: Number(port), Status: MEMBER_ALIVE },
     Stats: {
       consul: { leader: String(replica.status().leader === replica.member), server: 'true' },
     },

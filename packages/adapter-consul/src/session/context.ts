@@ -1,9 +1,12 @@
+import type { ByteString } from '@lockstep/model';
+import { SINCE } from '@lockstep/model/internal';
 import type { Replica } from '@lockstep/replica';
 import { levelError } from '@lockstep/state-machine';
 import { type Tenant, tenantOf } from '@lockstep/tenants';
 import type { BlockingQueries, Ports } from '../local/blocking-queries.ts';
 import type { SharedSessions } from '../local/shared-sessions.ts';
 import type { TurnRequests } from '../local/turn-requests.ts';
+import { nodeOf, type Origin, pinnedId } from '../state/machines.ts';
 import type { Call } from '../wire/call.ts';
 
 export interface Context {
@@ -17,10 +20,20 @@ export interface Context {
   readonly logRefusal?: ((line: string) => void) | undefined;
 }
 
-/** Consul's node name is the member's name. */
-export function nodeName({ replica }: Context): string {
-  return replica.state.members().find(({ id }) => id === replica.member)?.name ?? '';
+/** Older members know only their own names as nodes, and no pinned ids. */
+const hasMachines = ({ replica }: Context): boolean =>
+  replica.state.featureLevel >= SINCE.consulMachines;
+
+export function originOf(context: Context, call: Call): Origin {
+  const { state, member } = context.replica;
+  const name = state.members().find(({ id }) => id === member)?.name ?? '';
+  const { host } = context.queries.flowOf(call).client.connection;
+  return { node: hasMachines(context) ? nodeOf(name, host) : name, host };
 }
+
+/** A service's or check's id, in the form that finds the caller's instance. */
+export const ownId = (context: Context, call: Call, id: ByteString): ByteString =>
+  hasMachines(context) ? pinnedId(id, originOf(context, call)) : id;
 
 /** The tenant's present rights. Undefined if the call is no tenant's. */
 export const tenantFor = ({ replica }: Context, { principal }: Call): Tenant | undefined =>

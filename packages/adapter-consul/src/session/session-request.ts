@@ -1,5 +1,6 @@
 import { millisecondsOf, parseGoDuration } from '@lockstep/model/internal';
 import type { NewSession } from '../procedures/sessions.ts';
+import { memberOf } from '../state/machines.ts';
 import { RequestError } from '../wire/errors.ts';
 import { bytesOf, JsonFields, parseJson, withoutMarkup } from '../wire/json.ts';
 
@@ -15,8 +16,9 @@ const CHECKS_MAX = 32;
 export const HEALTH_CHECK = 'serfHealth';
 
 export interface SessionRules {
-  /** The first is the default. */
-  readonly nodes: readonly string[];
+  /** The caller's node, which is the default. */
+  readonly node: string;
+  readonly members: readonly string[];
   readonly ttlMinMs: number;
   /** Why the cluster has no checks yet. Undefined if it has. */
   readonly noChecks?: string | undefined;
@@ -33,9 +35,9 @@ export function parseNewSession(body: Uint8Array, rules: SessionRules): Omit<New
 }
 
 function newSession(fields: JsonFields, rules: SessionRules): Omit<NewSession, 'id'> {
-  const { nodes, ttlMinMs, noChecks } = rules;
+  const { members, ttlMinMs, noChecks } = rules;
   const name = fields.text('Name') ?? '';
-  const node = fields.text('Node') ?? nodes[0]!;
+  const node = fields.text('Node') ?? rules.node;
   const ttl = fields.text('TTL') ?? '';
   const behavior = fields.text('Behavior') || 'release';
   const lockDelayNs = lockDelayOf(fields);
@@ -44,7 +46,8 @@ function newSession(fields: JsonFields, rules: SessionRules): Omit<NewSession, '
     throw new RequestError(500, `Invalid Behavior setting '${behavior}'`);
   }
   const ttlMs = ttlMsOf(ttl, ttlMinMs);
-  if (!nodes.includes(node)) throw new RequestError(500, 'Missing node registration');
+  if (node !== rules.node && !members.includes(memberOf(node)))
+    throw new RequestError(500, 'Missing node registration');
   const checks = ids.filter((check) => check !== HEALTH_CHECK);
   if (noChecks !== undefined && checks.length > 0) {
     throw new RequestError(500, `Missing check '${checks[0]}' registration: ${noChecks}`);

@@ -12,12 +12,13 @@ import {
 } from '../procedures/sessions.ts';
 import type { Indexes } from '../state/indexes.ts';
 import { leaseOfSession, SESSIONS, type Session } from '../state/keyspaces.ts';
+import { plainId } from '../state/machines.ts';
 import { visibleSession } from '../state/tenant-view.ts';
 import { type Call, jsonReply, listReply, type Reply, TRUE, textReply } from '../wire/call.ts';
 import { failureReply, NO_SPACE, RequestError } from '../wire/errors.ts';
 import { jsonArray, jsonString, textOf } from '../wire/json.ts';
 import { readOptionsOf } from '../wire/read-options.ts';
-import { type Context, hostOf, needsLevel, nodeName, tenantFor } from './context.ts';
+import { type Context, hostOf, needsLevel, originOf, ownId, tenantFor } from './context.ts';
 import { parseNewSession, plainCheckLists } from './session-request.ts';
 import { submit } from './submit.ts';
 
@@ -68,7 +69,7 @@ function required(text: ByteString, what: string): void {
 }
 
 function unfitReply({ check, fault }: UnfitCheck): Reply {
-  const name = `'${textOf(check)}'`;
+  const name = `'${textOf(plainId(check))}'`;
   const isMissing = fault === 'missing';
   return textReply(
     500,
@@ -78,12 +79,14 @@ function unfitReply({ check, fault }: UnfitCheck): Reply {
 
 export function createSession(context: Context, call: Call): void {
   const { replica, ports } = context;
-  const nodes = [nodeName(context), ...replica.state.members().map(({ name }) => name)];
+  const { node } = originOf(context, call);
+  const members = replica.state.members().map(({ name }) => name);
   const id = newId(ports.random);
   const hasChecks = replica.state.featureLevel >= SINCE.consulServices;
   const noChecks = hasChecks ? undefined : needsLevel(context, SINCE.consulServices);
-  const rules = { nodes, ttlMinMs: context.sessionTtlMinMs, noChecks };
-  const asked = { id, ...parseNewSession(call.body, rules) };
+  const rules = { node, members, ttlMinMs: context.sessionTtlMinMs, noChecks };
+  const { checks = [], ...given } = parseNewSession(call.body, rules);
+  const asked = { id, ...given, checks: checks.map((check) => ownId(context, call, check)) };
   const { name, ttl, checkLists = '' } = asked.session;
   const longest = Math.max(name.length, ttl.length, checkLists.length);
   if (tenantFor(context, call) && longest > TENANT_TEXT_BYTES_MAX) {

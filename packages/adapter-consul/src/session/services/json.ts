@@ -1,6 +1,7 @@
 // Services and checks as Consul's endpoints show them.
 import { isIP } from 'node:net';
 import type { LiveRecord } from '@lockstep/state-machine';
+import { plainId } from '../../state/machines.ts';
 import type { Check, Service } from '../../state/services/records.ts';
 import { textOf } from '../../wire/json.ts';
 import { HEALTH_CHECK } from '../session-request.ts';
@@ -21,7 +22,7 @@ export function agentService(service: Service): Record<string, unknown> {
   const implied = version > 0 && { [`lan_ipv${version}`]: own, [`wan_ipv${version}`]: own };
   const tagged = { ...implied, ...TaggedAddresses };
   return {
-    ID: textOf(service.id),
+    ID: textOf(plainId(service.id)),
     Service: textOf(service.name),
     Tags: tagsOf(service),
     Meta,
@@ -54,12 +55,12 @@ export function healthCheck(record: LiveRecord<Check>, service?: Service): objec
   const { node, id, name, status, notes, output, serviceId, ttlMs } = record.value;
   return {
     Node: textOf(node),
-    CheckID: textOf(id),
+    CheckID: textOf(plainId(id)),
     Name: textOf(name),
     Status: status,
     Notes: textOf(notes),
     Output: textOf(output),
-    ServiceID: textOf(serviceId),
+    ServiceID: textOf(plainId(serviceId)),
     ServiceName: textOf(service?.name ?? ''),
     ServiceTags: service ? tagsOf(service) : [],
     Type: ttlMs > 0 ? 'ttl' : id === HEALTH_CHECK ? '' : 'maintenance',

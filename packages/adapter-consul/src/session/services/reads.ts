@@ -2,7 +2,9 @@
 import type { ByteString } from '@lockstep/model';
 import type { LiveRecord } from '@lockstep/state-machine';
 import type { Listing } from '../../local/prefix-scans.ts';
-import { CATALOG, find } from '../../state/services/catalog.ts';
+import { isPinned, plainId } from '../../state/machines.ts';
+import { CATALOG } from '../../state/services/catalog.ts';
+import { findOwn } from '../../state/services/pinning.ts';
 import {
   CATALOG_REVISIONS,
   type Check,
@@ -19,7 +21,7 @@ import { textOf, withoutMarkup } from '../../wire/json.ts';
 import { type ReadOptions, readOptionsOf } from '../../wire/read-options.ts';
 import { switchOf } from '../../wire/switch.ts';
 import { valuesOf } from '../../wire/target.ts';
-import { type Context, tenantFor } from '../context.ts';
+import { type Context, ownId, tenantFor } from '../context.ts';
 import { agentService, catalogService, healthCheck, healthService, tagsOf } from './json.ts';
 
 /** A service with its checks, or one check of no service. */
@@ -179,18 +181,24 @@ export function listChecksInState(context: Context, call: Call, status: ByteStri
   serve(context, call, { brackets: '[]', groups: checksIn(status) });
 }
 
+/** Of an id that several machines use, an agent lists only its own instance. */
+function agentField(context: Context, call: Call, { id }: Item, value: object): string[] {
+  const isOthers = isPinned(id) && id !== ownId(context, call, plainId(id));
+  return isOthers ? [] : [field(plainId(id), value)];
+}
+
 export function listAgentServices(context: Context, call: Call): void {
   const groups = each(({ service }) =>
-    service ? [field(service.value.id, agentService(service.value))] : [],
+    service ? agentField(context, call, service.value, agentService(service.value)) : [],
   );
   serve(context, call, { brackets: '{}', groups });
 }
 
 export function listAgentChecks(context: Context, call: Call): void {
   const groups = each(({ service, checks }) =>
-    checks.map((check) => {
+    checks.flatMap((check) => {
       const shown = { ...healthCheck(check, service?.value), CreateIndex: 0, ModifyIndex: 0 };
-      return field(check.value.id, shown);
+      return agentField(context, call, check.value, shown);
     }),
   );
   serve(context, call, { brackets: '{}', groups });
@@ -199,7 +207,7 @@ export function listAgentChecks(context: Context, call: Call): void {
 export function getAgentService(context: Context, call: Call, id: ByteString): void {
   if (id === '') throw new RequestError(400, 'Missing service ID');
   context.queries.whenCurrent(call, optionsOf(call), () => {
-    const [key, record] = find(context.replica.state, 'service', id) ?? [];
+    const [key, record] = findOwn(context.replica.state, 'service', ownId(context, call, id)) ?? [];
     if (record && tenantFor(context, call)?.mayRecord('read', CATALOG, key!) !== false) {
       call.reply(jsonReply(json(agentService(record.value))));
     } else call.reply(textReply(404, `unknown service ID: ${textOf(id)}`));

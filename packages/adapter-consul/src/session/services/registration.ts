@@ -2,12 +2,11 @@
 import type { ByteString } from '@lockstep/model';
 import { millisecondsOf, parseGoDuration } from '@lockstep/model/internal';
 import { CHECKS_MAX, type Registration } from '../../procedures/services.ts';
+import type { Origin } from '../../state/machines.ts';
 import { type Check, MAINTENANCE, STATUSES, type Status } from '../../state/services/records.ts';
 import { RequestError } from '../../wire/errors.ts';
 import { bytesOf, JsonFields, quoted } from '../../wire/json.ts';
 import { HEALTH_CHECK } from '../session-request.ts';
-
-export type Origin = Pick<Check, 'node' | 'host'>;
 
 const NAME_BYTES_MAX = 512;
 const TEXT_BYTES_MAX = 16 * 1024;

@@ -11,31 +11,32 @@ import {
   type Report,
   type ServiceFault,
 } from '../../procedures/services.ts';
-import { find } from '../../state/services/catalog.ts';
+import { plainId } from '../../state/machines.ts';
+import { findOwn } from '../../state/services/pinning.ts';
 import { type Check, MAINTENANCE, STATUSES, type Status } from '../../state/services/records.ts';
 import { type Call, type Reply, textReply } from '../../wire/call.ts';
 import { failureReply, RequestError } from '../../wire/errors.ts';
 import { bytesOf, JsonFields, parseJson, quoted } from '../../wire/json.ts';
 import { switchOf } from '../../wire/switch.ts';
-import { type Context, nodeName, tenantFor } from '../context.ts';
+import { type Context, originOf, ownId, tenantFor } from '../context.ts';
 import { submit } from '../submit.ts';
 import { checkRegistration } from '../tenant-rules.ts';
-import { bounded, type Origin, parseCheck, parseService } from './registration.ts';
+import { bounded, parseCheck, parseService } from './registration.ts';
 
 const DONE: Reply = { status: 200, headers: [], body: '' };
 const OUTPUT_BYTES_MAX = 4096;
 const LOGGED_BYTES_MAX = 500;
 
 function refusalReply({ fault, kind, id, holder }: ServiceFault): Reply {
-  const name = quoted(id);
+  const name = quoted(plainId(id));
   if (fault === 'too-many-checks') {
     return textReply(400, `A service has at most ${CHECKS_MAX} checks. Deregister one of ${name}.`);
   }
   if (holder !== undefined) {
     const isAttached = holder.kind === 'check' && holder.serviceId !== '';
     const where = isAttached ? 'for another service' : `at ${quoted(addressOf(holder))}`;
-    const step = 'Give each instance its own ID, or deregister the other one.';
-    return textReply(409, `The ${kind} ID ${name} is live ${where}. IDs are cluster-wide. ${step}`);
+    const step = 'Give each instance behind one address its own ID, or deregister the other one.';
+    return textReply(409, `The ${kind} ID ${name} is live ${where}. ${step}`);
   }
   if (kind === 'service') return textReply(404, `ServiceID ${name} does not exist`);
   // Clients register again after the 404 of current Consul, or after the words of older versions.
@@ -50,11 +51,6 @@ function decoded<T>({ body }: Call, parse: (json: unknown) => T): T {
     throw new RequestError(400, `Request decode failed: ${error.message}`);
   }
 }
-
-const originOf = (context: Context, call: Call): Origin => ({
-  node: bytesOf(nodeName(context)),
-  host: context.queries.flowOf(call).client.connection.host,
-});
 
 /** Refusals are logged, because Spring Cloud Consul ignores them. */
 function register(context: Context, call: Call, read: () => Registration): void {
@@ -94,9 +90,10 @@ export function registerCheck(context: Context, call: Call): void {
 /** An unknown id is no error, so a client may repeat the request. */
 export function deregister(context: Context, call: Call, removal: Removal): void {
   if (removal.id === '') throw new RequestError(400, `Missing ${removal.kind} ID`);
+  const id = ownId(context, call, removal.id);
   submit(context, call, {
     kind: 'consul.deregister',
-    encode: (principal) => encodeDeregister(removal, principal),
+    encode: (principal) => encodeDeregister({ ...removal, id }, principal),
     applied: () => call.reply(DONE),
   });
 }
@@ -132,9 +129,9 @@ function shortened(output: ByteString): ByteString {
 /** A report that changes nothing only renews the check's lease, and is no command. */
 export function reportCheck(context: Context, call: Call, given: Report): void {
   const { replica } = context;
-  const asked = { ...given, output: shortened(given.output) };
+  const asked = { ...given, id: ownId(context, call, given.id), output: shortened(given.output) };
   const leaseIfSame = (): number | undefined => {
-    const [, record] = find(replica.state, 'check', asked.id) ?? [];
+    const [, record] = findOwn(replica.state, 'check', asked.id) ?? [];
     if (record?.value.status !== asked.status || record.value.output !== asked.output) return;
     const lease = replica.state.lease(record.lease);
     return tenantFor(context, call)?.owns(lease) === false ? undefined : lease?.handle;

@@ -9,6 +9,7 @@ import type {
 } from '@lockstep/state-machine';
 import { tenantOf } from '@lockstep/tenants';
 import { leaseOfSession } from '../keyspaces.ts';
+import { plainId } from '../machines.ts';
 import {
   CATALOG_REVISIONS,
   CATALOG_TABLE,
@@ -94,7 +95,7 @@ function restartTtl(tx: Transaction, { id, ttlMs }: Check, lease: Lease | undefi
   if (lease === undefined) {
     let leaseId = BigInt(tx.nextRevision) * LEASE_IDS_PER_REVISION;
     while (tx.leaseById(CHECK_LEASE, leaseId) !== undefined) leaseId++;
-    return tx.grantLease(CHECK_LEASE, leaseId, ttlMs, fromByteString(id)).handle;
+    return tx.grantLease(CHECK_LEASE, leaseId, ttlMs, fromByteString(plainId(id))).handle;
   }
   if (lease.ttlMs === ttlMs) tx.renewLease(lease.handle);
   else tx.attachLease(lease.handle, ttlMs);

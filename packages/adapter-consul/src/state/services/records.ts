@@ -10,6 +10,7 @@ import {
 } from '@lockstep/model';
 import { SINCE } from '@lockstep/model/internal';
 import type { KeyspaceDefinition, KeyspaceIndex, LiveRecord } from '@lockstep/state-machine';
+import { isPinned, type Origin, plainId } from '../machines.ts';
 import { CONSUL_NAMES } from '../tenant-names.ts';
 
 /** A check has a lease from each report until its TTL lapses. The payload is the check's id. */
@@ -22,14 +23,10 @@ export const MAINTENANCE = '_service_maintenance:';
 export const STATUSES = ['passing', 'warning', 'critical'] as const;
 export type Status = (typeof STATUSES)[number];
 
-/** Texts are UTF-8. */
-interface Registered {
+/** Texts are UTF-8, except that an id may be pinned. The origin is that of the first registration. */
+interface Registered extends Origin {
   readonly id: ByteString;
   readonly name: ByteString;
-  /** The member that took the first registration. */
-  readonly node: ByteString;
-  /** Where that request came from. It stands for the machine of Consul's agent. */
-  readonly host: ByteString;
 }
 
 export interface Service extends Registered {
@@ -110,11 +107,22 @@ export const checkKey = (service: ByteString | undefined, id: ByteString): ByteS
 export class CatalogIndex implements KeyspaceIndex {
   readonly service = new Map<ByteString, ByteString>();
   readonly check = new Map<ByteString, ByteString>();
+  /** The number of pinned instances, by kind and plain id. */
+  readonly #pinned = new Map<ByteString, number>();
+
+  isPinned({ kind, id }: Item): boolean {
+    return this.#pinned.has(`${kind} ${id}`);
+  }
 
   changed(key: ByteString, before: LiveRecord | undefined, after: LiveRecord | undefined): void {
     const { kind, id } = (after ?? before)!.value as Item;
     if (after === undefined) this[kind].delete(id);
     else this[kind].set(id, key);
+    if (!isPinned(id)) return;
+    const name = `${kind} ${plainId(id)}`;
+    const count = (this.#pinned.get(name) ?? 0) + (after ? 1 : 0) - (before ? 1 : 0);
+    if (count === 0) this.#pinned.delete(name);
+    else this.#pinned.set(name, count);
   }
 }
 
