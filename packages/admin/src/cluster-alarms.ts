@@ -88,8 +88,9 @@ function memberAlarms({ id, name, reachable, lag = 0 }: MemberView, facts: Clust
   const reason = `${name} is unreachable at ${record.peerAddress}${error ? ` (${error})` : ''}.`;
   const ifDown = hasStarted(record)
     ? 'If its data is lost, replace it (docs/operations/membership.md).'
-    : `It has never joined this cluster. If the members have run before, the others have started ` +
-      `on empty disks, and ${name} may have the only copy of the data (docs/operations/recovery.md).`;
+    : 'It has never joined this cluster. If the members have run before, the others have started ' +
+      `on empty disks, and ${name} may have the only copy of the data ` +
+      '(docs/operations/recovery.md).';
   const remedy = `Start ${name}, or check the network to its peer port. ${ifDown}`;
   return [{ id: 'member-down', ...about, reason, remedy, command: 'lockstep status' }];
 }

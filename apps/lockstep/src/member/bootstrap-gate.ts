@@ -5,8 +5,7 @@ import { setTimeout } from 'node:timers/promises';
 import { ApiError, type ApiRoute } from '@lockstep/admin';
 import type { Point } from '@lockstep/backup';
 import type { LockstepError, Revision } from '@lockstep/model';
-import { isRemote } from '../adapters/port.ts';
-import { addressesOf } from '../settings/option-value.ts';
+import { addressesOf, isLoopback, isSocket } from '../settings/option-value.ts';
 import { BUMP_MAX } from '../settings/options.ts';
 import type { Settings } from '../settings/settings.ts';
 import { hasPermit } from './bootstrap-permit.ts';
@@ -146,7 +145,7 @@ export function isAllOnLoopback(settings: Settings): boolean {
     .filter(([name]) => /^(listen|advertise)-/.test(name))
     .flatMap(([, value]) => addressesOf(value));
   const peers = initialClusterOf(settings).members.map(({ dialAddress }) => dialAddress);
-  return ![...own, ...peers].some(isRemote);
+  return [...own, ...peers].every((address) => isLoopback(address) || isSocket(address));
 }
 
 const floorAbove = (highest: Point | undefined, bump: number): Revision =>

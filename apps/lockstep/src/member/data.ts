@@ -10,7 +10,6 @@ import { unwatched } from '../client/stall-limit.ts';
 import type { Settings } from '../settings/settings.ts';
 import { BootstrapGate } from './bootstrap-gate.ts';
 import { PERMIT_FILE } from './bootstrap-permit.ts';
-import { newDirectoryId } from './directory-id.ts';
 import {
   hex64,
   type InitialCluster,
@@ -27,6 +26,7 @@ import { checkAccess, isRootAsGuest, makePrivate, returnToOwner } from './owners
 import { refuseRejected } from './rejection.ts';
 import { refuseReplaced } from './replaced-directory.ts';
 import { refuseRetired, retireFormerClusters } from './retired-clusters.ts';
+import { newDirectoryId } from './started-empty.ts';
 import { sharesMember } from './updated-list.ts';
 
 /** What a start opens besides the log and the checkpoint. */

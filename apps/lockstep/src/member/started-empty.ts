@@ -2,9 +2,19 @@
 // cluster records the directory with which a member first ran, so the two disagree on that. For
 // example, n3's cluster has n1 with a directory from May, and n1's has it with one from today.
 // Neither side stops: the operator may want either cluster's data.
+import { randomUUID } from 'node:crypto';
 import type { Alarm } from '@lockstep/admin/api';
-import { createdMs } from './directory-id.ts';
 import type { ClusterDescription, DescribedMember } from './introduction.ts';
+
+/** A UUID of version 7. It begins with the time, and so shows which directory is the later one. */
+export function newDirectoryId(): string {
+  const time = Date.now().toString(16).padStart(12, '0');
+  return `${time.slice(0, 8)}-${time.slice(8)}-7${randomUUID().slice(15)}`;
+}
+
+/** 0 for a directory of a release up to 0.10.0. */
+const createdMs = (id: string): number =>
+  id[14] === '7' ? Number.parseInt(id.slice(0, 8) + id.slice(9, 13), 16) : 0;
 
 /** Two clusters with the same members, of which the later one began without data. */
 export interface TwoClusters {

@@ -1,5 +1,5 @@
-// In Consul, each machine has an agent, with a node name and ids of its own. Here a client's address
-// stands for its machine. See docs/decisions/0022-services-on-leases.md.
+// In Consul, each machine has an agent, with a node name and ids of its own. Here a client's
+// address stands for its machine. See docs/decisions/0022-services-on-leases.md.
 import type { ByteString } from '@lockstep/model';
 
 /** Where a request came from. */

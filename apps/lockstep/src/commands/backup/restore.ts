@@ -14,7 +14,6 @@ import {
 import { EXTENSIONS } from '../../adapters/registry.ts';
 import { printJson, shellWord } from '../../client/output.ts';
 import { Progress } from '../../client/progress.ts';
-import { newDirectoryId } from '../../member/directory-id.ts';
 import {
   configurationOf,
   hex64,
@@ -24,6 +23,7 @@ import {
 } from '../../member/initial-cluster.ts';
 import { nodeClock, nodeScheduler } from '../../member/node-ports.ts';
 import { describeFloor, OLD_HOLDERS, plannedFloor } from '../../member/revision-floor.ts';
+import { newDirectoryId } from '../../member/started-empty.ts';
 import type { Settings } from '../../settings/settings.ts';
 import {
   isDirectory,

@@ -23,7 +23,7 @@ export const MAINTENANCE = '_service_maintenance:';
 export const STATUSES = ['passing', 'warning', 'critical'] as const;
 export type Status = (typeof STATUSES)[number];
 
-/** Texts are UTF-8, except that an id may be pinned. The origin is that of the first registration. */
+/** Texts are UTF-8, except that an id may be pinned. The origin is the first registration's. */
 interface Registered extends Origin {
   readonly id: ByteString;
   readonly name: ByteString;
