@@ -18,6 +18,7 @@ export const COSTLY: readonly string[] = [
     'chaos/hung-disk',
     'chaos/jump',
     'chaos/lock-queue',
+    'chaos/node/upgrade',
     'chaos/pauses',
     'chaos/rolling-upgrade',
     'chaos/slow-links',

@@ -159,8 +159,8 @@ describe.runIf(isLong)('@lockstep/node and the packages below it', () => {
     const source = printed('node', 'ts').replace(/:700(\d)/g, (_, id) => `:${ports[id - 1]}`);
     writeFileSync(join(project, 'main.mts'), source);
     await compile(project, 'main.mts');
-    const start = async (id: number) => {
-      const child = spawnTied(process.execPath, ['main.mjs', `${id}`], { cwd: project });
+    const start = async (id: number, ...more: string[]) => {
+      const child = spawnTied(process.execPath, ['main.mjs', `${id}`, ...more], { cwd: project });
       onTestFinished(() => void child.kill('SIGKILL'));
       let output = '';
       for (const stream of [child.stdout!, child.stderr!]) {
@@ -175,7 +175,7 @@ describe.runIf(isLong)('@lockstep/node and the packages below it', () => {
       );
       return { child, sum: /adding 10 gave (\d+)/.exec(output)?.[1] };
     };
-    const members = await Promise.all([1, 2, 3].map(start));
+    const members = await Promise.all([1, 2, 3].map((id) => start(id, 'bootstrap')));
     expect(members.map(({ sum }) => sum).sort()).toEqual(['10', '20', '30']);
     members[0]!.child.kill('SIGTERM');
     expect(await once(members[0]!.child, 'exit')).toEqual([0, null]);

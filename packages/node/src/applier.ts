@@ -3,7 +3,8 @@ import type { Index, Term } from '@lockstep/model';
 import { Queue } from '@lockstep/model/internal';
 import { type Entry, EntryType, type Raft } from '@lockstep/raft';
 import { type Batch, changeOf, decodeBatch } from './batch.ts';
-import { NodeError, wrapped } from './errors.ts';
+import { NodeError } from './errors.ts';
+import { applyAll } from './machine.ts';
 import { applyChange, type Members } from './members.ts';
 import type { Settings, StateMachine } from './options.ts';
 import type { Proposals } from './proposals.ts';
@@ -21,14 +22,17 @@ export class Applier {
   readonly members: Members = new Map();
   index: Index = 0;
   term: Term = 0;
-  /** The size of all entries that this process has applied. */
+  /** The size of all entries that this process has applied, except comparisons. */
   bytes = 0;
   /** While the user's state is read for a snapshot, or replaced by one. */
   isPaused = false;
+  /** Nothing after this index is applied until the state there has been hashed. */
+  heldAt: Index | undefined;
   readonly #raft: Raft;
   readonly #machine: StateMachine<unknown>;
   readonly #proposals: Proposals;
   readonly #membersChanged: () => void;
+  readonly #compare: (index: Index, isOwn: boolean) => void;
   /** Raft bounds it: it delivers no more while `committedBytesMax` are unapplied. */
   readonly #committed = new Queue<Entry>();
 
@@ -38,16 +42,18 @@ export class Applier {
     machine: StateMachine<unknown>,
     proposals: Proposals,
     membersChanged: () => void,
+    compare: (index: Index, isOwn: boolean) => void,
   ) {
     for (const [id, address] of peers) this.members.set(id, { id, address });
     this.#raft = raft;
     this.#machine = machine;
     this.#proposals = proposals;
     this.#membersChanged = membersChanged;
+    this.#compare = compare;
   }
 
   get hasWork(): boolean {
-    return !this.isPaused && this.#committed.length > 0;
+    return !this.isPaused && this.heldAt !== this.index && this.#committed.length > 0;
   }
 
   add(entries: readonly Entry[]): void {
@@ -80,27 +86,20 @@ export class Applier {
   #apply({ index, term, type, data }: Entry): void {
     if (term > this.term) this.#proposals.enterTerm(term);
     const batch = type === EntryType.TermStart ? undefined : decodeBatch(data);
-    if (batch !== undefined) {
-      const results = batch.isChange ? [this.#change(batch, type)] : this.#run(batch, index);
-      this.#proposals.applied(batch, results);
-    }
+    const isOwn =
+      batch !== undefined && this.#proposals.applied(batch, this.#run(batch, type, index));
     this.index = index;
     this.term = term;
-    this.bytes += data.length + OVERHEAD_BYTES;
     this.#raft.appliedTo(index);
+    // A snapshot causes a comparison, so a comparison must not cause a snapshot.
+    if (batch?.commands.length === 0) this.#compare(index, isOwn);
+    else this.bytes += data.length + OVERHEAD_BYTES;
     if (type === EntryType.Configuration) this.#membersChanged();
   }
 
-  #run({ commands }: Batch, index: Index): unknown[] {
-    try {
-      return commands.map((command) => {
-        const result = this.#machine.apply(command);
-        if (result instanceof Promise) throw new Error('it returned a promise');
-        return result;
-      });
-    } catch (error) {
-      throw wrapped('STATE_MACHINE', `apply failed in entry ${index}`, error);
-    }
+  #run(batch: Batch, type: EntryType, index: Index): unknown[] {
+    if (batch.isChange) return [this.#change(batch, type)];
+    return applyAll(this.#machine, batch.commands, () => `entry ${index}`);
   }
 
   #change(batch: Batch, type: EntryType): ChangeResult {

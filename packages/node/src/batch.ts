@@ -23,6 +23,7 @@ export interface Batch {
   readonly session: number;
   /** Counts the batches of a session, from 1. */
   readonly number: number;
+  /** A batch without any is a comparison of states. See `Comparisons`. */
   readonly commands: readonly Buffer[];
 }
 

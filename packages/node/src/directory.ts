@@ -1,7 +1,7 @@
 // Opens a member's directory, and refuses one that is not this member's or has lost data.
 import { randomUUID } from 'node:crypto';
 import { existsSync } from 'node:fs';
-import { rm } from 'node:fs/promises';
+import { readdir, rename, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import type { FileError, Incarnation } from '@lockstep/model';
@@ -15,7 +15,7 @@ import {
   openWal,
   type WalOptions,
 } from '@lockstep/storage';
-import { makeDurableDirectory } from '@lockstep/storage/internal';
+import { makeDurableDirectory, syncName } from '@lockstep/storage/internal';
 import { damaged, NodeError } from './errors.ts';
 import { configurationOf } from './members.ts';
 import type { Settings } from './options.ts';
@@ -26,6 +26,10 @@ const FORMAT = '@lockstep/node 1';
 export const SNAPSHOT = 'snapshot';
 export const WRITTEN_SNAPSHOT = 'snapshot.new';
 export const RECEIVED_SNAPSHOT = 'snapshot.received';
+const LOG = 'wal';
+/** A recovery prepares its log and snapshot in a folder of this name and the new cluster id. */
+const STAGE = 'recovered-';
+const STAGES = new RegExp(`^${STAGE}[0-9a-f]{16}$`);
 
 const TIMERS: WalOptions = {
   scheduler: { post: (callback) => void setImmediate(callback) },
@@ -43,6 +47,8 @@ export interface Directory {
   readonly incarnation: Incarnation;
   readonly log: LogStore;
   readonly snapshot: Snapshot | undefined;
+  /** Moves to the cluster of `next`, with an empty log and the snapshot that `write` makes. */
+  replace(next: Settings, write: (path: string) => Promise<unknown>): Promise<void>;
   close(): Promise<void>;
 }
 
@@ -54,21 +60,57 @@ export async function openDirectory(
   makeDurableDirectory(path, 0o700);
   const release = await promisify(lockDirectory)(path);
   let log: LogStore | undefined;
-  const close = async (): Promise<void> => {
+  const closeLog = async (): Promise<void> => {
+    const open = log;
+    log = undefined;
     // A log that has failed has reported that already.
-    if (log !== undefined) await new Promise((done) => log!.close(done));
+    if (open !== undefined) await new Promise((done) => open.close(done));
+  };
+  const close = async (): Promise<void> => {
+    await closeLog();
     await new Promise(release);
   };
   try {
     const files = new NodeFileSystem(path);
     const identity = await openIdentity(files, settings);
+    await finishRecovery(settings);
     log = await openLog(files, settings, identity.incarnation > 0, handlers);
     const snapshot = await findSnapshot(settings, log);
     const incarnation = await promisify(identity.nextIncarnation.bind(identity))();
-    return { uuid: identity.identity.uuid, incarnation, log, snapshot, close };
+    const replace: Directory['replace'] = async (next, write) => {
+      await closeLog();
+      const { cluster, formation } = next;
+      const stage = join(path, STAGE + cluster);
+      makeDurableDirectory(stage, 0o700);
+      await write(join(stage, SNAPSHOT));
+      // Opening a log also syncs the names in `stage`.
+      const empty = await openLog(new NodeFileSystem(stage), next, false, handlers);
+      await promisify(empty.close.bind(empty))();
+      const to = { cluster, formation, log: LOG, image: SNAPSHOT };
+      await promisify(identity.forceNewCluster.bind(identity))(to);
+      await finishRecovery(next);
+    };
+    return { uuid: identity.identity.uuid, incarnation, log, snapshot, replace, close };
   } catch (error) {
     await close();
     throw error;
+  }
+}
+
+/**
+ * A recovery takes effect when identity.json names the new cluster. After a crash, this completes
+ * one that has taken effect, and drops any other.
+ */
+async function finishRecovery({ directory, cluster }: Settings): Promise<void> {
+  for (const name of [LOG, SNAPSHOT]) {
+    const [from, to] = [join(directory, STAGE + cluster, name), join(directory, name)];
+    if (!existsSync(from)) continue;
+    await rm(to, { recursive: true, force: true });
+    await rename(from, to);
+    syncName(to);
+  }
+  for (const name of await readdir(directory)) {
+    if (STAGES.test(name)) await rm(join(directory, name), { recursive: true });
   }
 }
 
@@ -78,7 +120,7 @@ async function openIdentity(files: NodeFileSystem, settings: Settings): Promise<
   const found = await promisify(DataDirectory.open)(files).catch(({ code, message }: FileError) => {
     if (code === 'EBADF') throw damaged(`${path}: ${message}`);
     if (code !== 'ENOENT') throw new Error(message);
-    if (['wal', SNAPSHOT].some((name) => existsSync(join(path, name)))) {
+    if ([LOG, SNAPSHOT].some((name) => existsSync(join(path, name)))) {
       throw damaged(`${path} is damaged: it has data, but no identity.json`);
     }
     return promisify(DataDirectory.create)(files, own);
@@ -97,7 +139,7 @@ function mismatchOf(found: DataIdentity, own: DataIdentity): string | undefined 
     const { members, token } = found.formation!;
     return (
       `belongs to another cluster, with the peers ${members} and the name "${token}"; ` +
-      'pass the original peers and cluster, also after members have changed'
+      'pass these as peers and cluster, also after members have changed'
     );
   }
   if (found.member === own.member) return undefined;

@@ -8,6 +8,7 @@ export type NodeErrorCode =
   | 'REMOVED'
   | 'WRONG_DIRECTORY'
   | 'DAMAGED'
+  | 'DIVERGED'
   | 'IO'
   | 'STATE_MACHINE';
 

@@ -13,6 +13,7 @@ import type { LogStore } from '@lockstep/storage';
 import { decodeFrame, encodeFrame, type PeerMessage } from '@lockstep/transport';
 import { Applier } from './applier.ts';
 import { decodeBatch } from './batch.ts';
+import { Comparisons } from './comparisons.ts';
 import type { Directory } from './directory.ts';
 import { damaged, NodeError, wrapped } from './errors.ts';
 import { Intake } from './intake.ts';
@@ -45,6 +46,11 @@ export class Loop implements NetworkHandler {
   readonly reads: Reads;
   readonly applier: Applier;
   readonly snapshots = new Snapshots(this);
+  readonly comparisons: Comparisons;
+  /** The directory had no data at the start. */
+  readonly wasEmpty: boolean;
+  /** The program has asked for a new cluster, so this member campaigns with an empty log. */
+  isBootstrapping = false;
   events: LoopEvents | undefined;
   /** Why the loop has stopped. */
   error: NodeError | undefined;
@@ -67,13 +73,19 @@ export class Loop implements NetworkHandler {
     this.machine = machine;
     this.directory = directory;
     this.log = log;
+    this.wasEmpty = log.lastIndex() === 0 && directory.snapshot === undefined;
     this.raft = createRaft({
       id,
       incarnation,
       log,
       electionTicks: ELECTION_TICKS,
       // A member that has not been added yet knows only an old configuration.
-      mayCampaign: () => this.applier.members.has(id) && !this.snapshots.isRestoring,
+      mayCampaign: () =>
+        this.applier.members.has(id) &&
+        !this.snapshots.isRestoring &&
+        (this.raft.lastIndex > 0 || this.isBootstrapping),
+      // An empty directory may replace a lost one, so its vote counts only if all voters agree.
+      mayVote: () => this.raft.lastIndex > 0,
       isIdle: () => true,
       contradicted: ({ leader, index }) => {
         const what = `the leader ${leader} contradicts entry ${index} in ${settings.directory}`;
@@ -82,7 +94,15 @@ export class Loop implements NetworkHandler {
     });
     this.proposals = new Proposals(id, incarnation);
     this.reads = new Reads(this.raft, id, incarnation);
-    this.applier = new Applier(settings, this.raft, machine, this.proposals, this.#membersChanged);
+    this.comparisons = new Comparisons(this);
+    this.applier = new Applier(
+      settings,
+      this.raft,
+      machine,
+      this.proposals,
+      this.#membersChanged,
+      (index, isOwn) => this.comparisons.reached(index, isOwn),
+    );
     this.#intake = new Intake(this.raft);
     this.#peers = new Peers(settings, this.applier.members);
   }
@@ -158,8 +178,10 @@ export class Loop implements NetworkHandler {
     const { term } = applier;
     if (applier.hasWork) applier.run();
     if (this.isStopped) return;
-    if (!this.snapshots.isRestoring) this.reads.finish(applier.index);
-    this.snapshots.takeIfDue(this.#sender.isSending);
+    if (this.comparisons.isTrusted) {
+      this.reads.finish(applier.index);
+      this.snapshots.takeIfDue();
+    }
     if (raft.deferring) this.#deferral ??= setTimeout(this.#sendDeferred, DEFERRAL_MS);
     if (applier.hasWork || applier.term !== term || raft.hasReady()) this.wake();
     this.events?.iterated();
@@ -167,9 +189,13 @@ export class Loop implements NetworkHandler {
 
   /** Commands wait until this member has applied an entry of the leader's term. */
   #propose(): void {
-    const { raft, proposals } = this;
+    const { raft, proposals, comparisons } = this;
     if (raft.leader !== 0 && raft.term === proposals.term) {
-      for (let sent = proposals.take(); sent; sent = proposals.take()) this.#forward(sent);
+      const comparison = comparisons.take();
+      if (comparison !== undefined) this.#forward(comparison);
+      if (comparisons.isTrusted) {
+        for (let sent = proposals.take(); sent; sent = proposals.take()) this.#forward(sent);
+      }
     }
     this.#intake.drain();
   }
@@ -216,6 +242,7 @@ export class Loop implements NetworkHandler {
       this.raft.tick();
       this.#sender.tick();
       this.#receiver.tick();
+      this.comparisons.tick();
       this.proposals.expire(nowMs, 'TIMEOUT', () => this.timeoutCause());
       this.reads.expire(nowMs, () => new NodeError('TIMEOUT', this.timeoutCause()));
       this.reads.retry();
@@ -229,7 +256,12 @@ export class Loop implements NetworkHandler {
     const { problem } = this.#peers;
     let cause = `member ${id} follows member ${this.raft.leader}`;
     if (this.raft.leader === id) cause = `member ${id} leads`;
+    if (!this.comparisons.isTrusted) cause += ', and has not yet compared its state with others';
     if (this.raft.leader === 0) cause = `member ${id} has no leader`;
+    if (this.raft.lastIndex === 0) {
+      const advice = 'check its volume, or for a new cluster start all peers and call bootstrap';
+      cause = `member ${id} has an empty directory and no leader; ${advice}`;
+    }
     if (!this.applier.members.has(id)) cause = `member ${id} has not joined: call addMember`;
     return `no answer within ${timeoutMs} ms: ${cause}${problem ? ` (${problem})` : ''}`;
   }
@@ -246,16 +278,23 @@ export class Loop implements NetworkHandler {
     this.#input(() => this.raft.logAvailable());
   }
 
+  post(to: MemberId, message: PeerMessage): void {
+    this.#peers.post(to, message);
+    this.wake();
+  }
+
   sendBulk(to: MemberId, message: PeerMessage): boolean {
     return this.#peers.mesh?.send(to, encodeFrame([message]), 'bulk') ?? false;
   }
 
-  linkUp({ member }: LinkInfo): void {
-    if (member === this.raft.leader) this.#input(() => this.#resend());
+  linkUp(link: LinkInfo): void {
+    this.comparisons.linkUp(link);
+    if (link.member === this.raft.leader) this.#input(() => this.#resend());
   }
 
   linkDown({ member }: LinkInfo): void {
     this.#sender.abort(member);
+    this.comparisons.linkDown(member);
     this.#input(() => {
       this.raft.reportUnreachable(member);
       if (member === this.raft.leader) this.raft.leaderLinkLost(LOST_LEADER_TICKS);
@@ -281,6 +320,9 @@ export class Loop implements NetworkHandler {
     switch (message.kind) {
       case 'gossip':
         this.#intake.offer(decodeBatch(message.payload), message.payload);
+        break;
+      case 'state-hash':
+        this.comparisons.add(from, message.index, message.hash);
         break;
       case 'snapshot-chunk':
         this.#receiver.receive(from, message);

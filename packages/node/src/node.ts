@@ -91,6 +91,24 @@ export class RaftNode<Result> extends EventEmitter<NodeEvents> {
     return { id, leader: this.leader, term, applied, members };
   }
 
+  /** Forms a new cluster. Call it once, at any initial member, while all of them run. */
+  async bootstrap(): Promise<void> {
+    const loop = this.#loop;
+    const { id, peers, directory } = loop.settings;
+    if (loop.error !== undefined) throw loop.error;
+    if (!loop.wasEmpty) {
+      const advice = 'call bootstrap only at the first start of a new cluster';
+      throw new NodeError('REFUSED', `${directory} already belongs to a cluster; ${advice}`);
+    }
+    if (!peers.has(id))
+      throw new NodeError('REFUSED', `member ${id} is not in peers: call addMember`);
+    loop.isBootstrapping = true;
+    if (loop.raft.leader === 0) loop.raft.campaign();
+    await this.read().finally(() => {
+      loop.isBootstrapping = false;
+    });
+  }
+
   /** Resolves with the result of `apply` at this member, once a majority has stored the command. */
   propose(command: Uint8Array | string): Promise<Result> {
     const isBytes = typeof command === 'string' || command instanceof Uint8Array;
@@ -107,6 +125,13 @@ export class RaftNode<Result> extends EventEmitter<NodeEvents> {
     if (loop.error !== undefined) return Promise.reject(loop.error);
     loop.wake();
     return loop.reads.add(this.#deadline());
+  }
+
+  /** Resolves once this member has a durable snapshot with every command acknowledged before. */
+  async takeSnapshot(): Promise<void> {
+    await this.read();
+    await this.#loop.snapshots.take();
+    if (this.#loop.error !== undefined) throw this.#loop.error;
   }
 
   /** Adds a learner, which is then started with this id and the cluster's initial `peers`. */

@@ -13,6 +13,8 @@ export interface StateMachine<Result> {
   snapshot(): Chunk | Iterable<Chunk> | AsyncIterable<Chunk>;
   /** Replaces the whole state with a snapshot. The chunks are those that `snapshot` gave. */
   restore(chunks: AsyncIterable<Buffer>): void | Promise<void>;
+  /** What members compare instead of their snapshots. It must be equal for equal states. */
+  digest?(): Chunk;
 }
 
 export interface NodeOptions<Result> extends StateMachine<Result> {
@@ -61,6 +63,7 @@ const TYPES: Readonly<Record<keyof NodeOptions<unknown>, string>> = {
   apply: 'function',
   snapshot: 'function',
   restore: 'function',
+  digest: 'function',
   listen: 'string',
   cluster: 'string',
   tls: 'object',

@@ -8,6 +8,7 @@ import {
   openMesh,
   type PeerMessage,
 } from '@lockstep/transport';
+import { PROTOCOL_WITH_HASHES } from './comparisons.ts';
 import type { Directory } from './directory.ts';
 import { NodeError, REPLACE, wrapped } from './errors.ts';
 import { type Members, present } from './members.ts';
@@ -94,10 +95,11 @@ export class Peers {
       received() {},
       roundTrip() {},
     };
+    const levels = { oldest: 1, newest: PROTOCOL_WITH_HASHES };
     const verify = (theirs: Handshake) => refusalOf(this.#members, theirs);
     this.#mesh = await new Promise<Mesh>((resolve, reject) => {
       openMesh(
-        { ...options, dialPatienceMs: electionMs, verify, refused, traffic },
+        { ...options, levels, dialPatienceMs: electionMs, verify, refused, traffic },
         (error, mesh) =>
           error ? reject(new NodeError('IO', `cannot listen: ${error.message}`)) : resolve(mesh),
       );

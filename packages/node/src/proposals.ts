@@ -51,6 +51,10 @@ export class Proposals {
     this.#incarnation = incarnation;
   }
 
+  get session(): number {
+    return this.#session;
+  }
+
   get sent(): readonly SentBatch[] {
     return this.#sent.slice(0, this.#sent.length);
   }
@@ -85,8 +89,17 @@ export class Proposals {
       if (bytes > BATCH_BYTES_MAX) break;
       proposals.push(unsent.shift()!);
     }
+    return this.#send(first.isChange, proposals);
+  }
+
+  /** A batch without commands, ahead of those that wait. */
+  takeEmpty(): SentBatch {
+    return this.#send(false, []);
+  }
+
+  #send(isChange: boolean, proposals: readonly Proposal[]): SentBatch {
     const batch: Batch = {
-      isChange: first.isChange,
+      isChange,
       term: this.term,
       origin: this.#origin,
       incarnation: this.#incarnation,
@@ -99,16 +112,17 @@ export class Proposals {
     return sent;
   }
 
-  /** Call after a batch has been applied, with the result of each command. */
-  applied(batch: Batch, results: readonly unknown[]): void {
+  /** Call after a batch has been applied, with each command's result. True if it was open here. */
+  applied(batch: Batch, results: readonly unknown[]): boolean {
     const isOwn = batch.origin === this.#origin && batch.incarnation === this.#incarnation;
-    if (!isOwn || batch.session !== this.#session) return;
+    if (!isOwn || batch.session !== this.#session) return false;
     const sent = this.#sent.shift();
     if (sent?.batch.number !== batch.number) throw new Error('a batch is applied out of order');
     sent.proposals.forEach((proposal, i) => {
       this.#bytes -= costOf(proposal);
       proposal.resolve(results[i]);
     });
+    return true;
   }
 
   /** Call before an entry of a later term is applied. */

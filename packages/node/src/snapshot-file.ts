@@ -18,7 +18,25 @@ export interface SnapshotHeader {
   readonly members: readonly MemberRecord[];
 }
 
-export class SnapshotWriter {
+/** Writes and syncs a new file, and returns its size. It reads the chunks after an `await`. */
+export async function writeSnapshot(
+  path: string,
+  header: SnapshotHeader,
+  chunks: AsyncIterable<Uint8Array>,
+): Promise<number> {
+  const file = await open(path, 'w', 0o600);
+  try {
+    const writer = new SnapshotWriter(file);
+    await writer.add(Buffer.from(JSON.stringify(header)));
+    for await (const chunk of chunks) await writer.add(chunk);
+    await writer.end();
+    return writer.sizeBytes;
+  } finally {
+    await file.close();
+  }
+}
+
+class SnapshotWriter {
   sizeBytes = 0;
   readonly #file: FileHandle;
   readonly #buffer = Buffer.allocUnsafe(BUFFER_BYTES);

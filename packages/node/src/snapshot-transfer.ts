@@ -40,13 +40,10 @@ export class SnapshotSender {
     this.#host = host;
   }
 
-  get isSending(): boolean {
-    return this.#transfers.size > 0;
-  }
-
   begin(to: MemberId): void {
     this.abort(to);
     const host = this.#host;
+    host.snapshots.receivers.add(to);
     const stream = ++this.#streams;
     const transfer = { stream, acknowledged: 0, silentTicks: 0, isOver: false, wake() {} };
     this.#transfers.set(to, transfer);

@@ -2,19 +2,22 @@
 //
 // The log keeps the entries since the snapshot before the last, for members that lag a little. A
 // snapshot is renamed into place before the log drops what it replaces, so a crash loses nothing.
-import { open, rename, rm } from 'node:fs/promises';
+import { rename, rm } from 'node:fs/promises';
 import { join } from 'node:path';
+import type { Index, MemberId } from '@lockstep/model';
 import type { Raft } from '@lockstep/raft';
 import type { LogStore } from '@lockstep/storage';
 import { syncName } from '@lockstep/storage/internal';
 import type { Applier } from './applier.ts';
 import { RECEIVED_SNAPSHOT, SNAPSHOT, WRITTEN_SNAPSHOT } from './directory.ts';
 import { wrapped } from './errors.ts';
-import type { Chunk, Settings, StateMachine } from './options.ts';
-import { blocksOf, type Snapshot, type SnapshotHeader, SnapshotWriter } from './snapshot-file.ts';
+import { chunksOf, hashOf, restoreFrom } from './machine.ts';
+import type { Settings, StateMachine } from './options.ts';
+import { blocksOf, type Snapshot, writeSnapshot } from './snapshot-file.ts';
 
-/** A transfer needs the entries after its snapshot. The log may grow by this factor for it. */
-const TRANSFER_PATIENCE = 4;
+/** For a member that got a snapshot, the log may grow to the larger of these two multiples. */
+const KEPT_TIMES_SNAPSHOT_BYTES = 64;
+const KEPT_TIMES_SNAPSHOT_SIZE = 6;
 
 export interface SnapshotHost {
   readonly settings: Settings;
@@ -22,13 +25,11 @@ export interface SnapshotHost {
   readonly raft: Raft;
   readonly log: LogStore;
   readonly applier: Applier;
+  readonly comparisons: { request(): void; distrust(): void };
   readonly isStopped: boolean;
   wake(): void;
   fail(error: unknown): void;
 }
-
-const isChunk = (value: unknown): value is Chunk =>
-  typeof value === 'string' || value instanceof Uint8Array;
 
 export class Snapshots {
   /** Settles when the work that has begun is over. It never rejects. */
@@ -37,10 +38,14 @@ export class Snapshots {
   isRestoring = false;
   /** The file has been found damaged, so a new snapshot is due at once. */
   isDamaged = false;
+  /** The members that were sent a snapshot, and may still need the entries after it. */
+  readonly receivers = new Set<MemberId>();
   readonly #host: SnapshotHost;
   #saved: Snapshot | undefined;
   /** `Applier.bytes` at that snapshot. */
   #savedBytes = 0;
+  /** `Applier.bytes` at the start of the log. */
+  #firstBytes = 0;
   #tasks = 0;
 
   constructor(host: SnapshotHost) {
@@ -65,66 +70,85 @@ export class Snapshots {
   }
 
   /** A large state is written less often, so that snapshots never cost more than the log does. */
-  takeIfDue(isSending: boolean): void {
+  takeIfDue(): void {
     const { settings, applier } = this.#host;
     const interval = Math.max(settings.snapshotBytes, this.#saved?.sizeBytes ?? 0);
-    const dueBytes = this.#savedBytes + interval * (isSending ? TRANSFER_PATIENCE : 1);
-    if (this.#tasks > 0 || (applier.bytes < dueBytes && !this.isDamaged)) return;
-    void this.#enqueue(() => this.#take());
+    const isDue = applier.bytes >= this.#savedBytes + interval || this.isDamaged;
+    if (isDue && this.#tasks === 0) void this.take();
+  }
+
+  /** Resolves also if the member stops. */
+  take(): Promise<void> {
+    return this.#enqueue(() => this.#take());
   }
 
   async #take(): Promise<void> {
-    const { settings, raft, log, applier } = this.#host;
-    const file = await open(this.#path(WRITTEN_SNAPSHOT), 'w', 0o600);
-    const writer = new SnapshotWriter(file);
+    const host = this.#host;
+    const { settings, raft, log, applier } = host;
+    applier.isPaused = true;
     const { index, term, bytes, members } = applier;
     const meta = { index, term, configuration: raft.status().configuration };
     const header = { cluster: settings.cluster, meta, members: [...members.values()] };
-    try {
-      await this.#write(writer, header);
-    } finally {
-      await file.close();
-    }
-    if (this.#host.isStopped) return;
+    const sizeBytes = await writeSnapshot(this.#path(WRITTEN_SNAPSHOT), header, this.#chunks());
+    if (host.isStopped) return;
     await this.#publish(WRITTEN_SNAPSHOT);
-    const previous = this.#saved?.meta;
-    this.#saved = { ...header, sizeBytes: writer.sizeBytes };
+    const [previous, previousBytes] = [this.#saved?.meta, this.#savedBytes];
+    this.#saved = { ...header, sizeBytes };
     this.#savedBytes = bytes;
     this.isDamaged = false;
+    if (raft.role === 'leader') host.comparisons.request();
     // The log may not have restarted yet after an installed snapshot.
-    if (this.#host.isStopped || !previous || log.term(previous.index) !== previous.term) return;
+    if (host.isStopped || !previous || log.term(previous.index) !== previous.term) return;
+    if (this.#keepsLog(previous.index, sizeBytes)) return;
     log.compact(previous.index, previous.term, previous.configuration);
+    this.#firstBytes = previousBytes;
   }
 
-  async #write(writer: SnapshotWriter, header: SnapshotHeader): Promise<void> {
+  async *#chunks(): AsyncGenerator<Uint8Array> {
+    for await (const chunk of chunksOf(this.#host.machine, () => this.#resume())) {
+      if (this.#host.isStopped) return;
+      yield chunk;
+    }
+  }
+
+  /**
+   * Whether a receiver still needs entries up to `index`. Without them, a slow `restore` would be
+   * followed by another, for ever. A silent receiver counts, since `restore` may block its thread.
+   */
+  #keepsLog(index: Index, sizeBytes: number): boolean {
+    const { settings, raft, applier } = this.#host;
+    const behind = raft.status().peers.filter(({ match }) => match < index);
+    for (const id of this.receivers) {
+      if (!behind.some((peer) => peer.id === id)) this.receivers.delete(id);
+    }
+    const bytesMax = Math.max(
+      KEPT_TIMES_SNAPSHOT_BYTES * settings.snapshotBytes,
+      KEPT_TIMES_SNAPSHOT_SIZE * sizeBytes,
+    );
+    if (applier.bytes - this.#firstBytes <= bytesMax) return this.receivers.size > 0;
+    for (const id of this.receivers) {
+      settings.log(
+        `member ${id} has not caught up within ${bytesMax} bytes of log, and needs another ` +
+          'snapshot; if this repeats, raise snapshotBytes or make restore faster',
+      );
+    }
+    this.receivers.clear();
+    return false;
+  }
+
+  /** Hashes the state as it is now. `done` is not called if a snapshot replaces it first. */
+  hash(done: (hash: string) => void): void {
     const host = this.#host;
-    host.applier.isPaused = true;
-    await writer.add(Buffer.from(JSON.stringify(header)));
-    for await (const chunk of this.#chunks()) {
-      if (host.isStopped) return;
-      await writer.add(typeof chunk === 'string' ? Buffer.from(chunk) : chunk);
-    }
-    this.#resume();
-    await writer.end();
-  }
-
-  async *#chunks(): AsyncGenerator<Chunk> {
-    try {
-      const state = this.#host.machine.snapshot();
-      if (state instanceof Promise)
-        throw new Error('it returned a promise; use an async generator');
-      // An iterator reads the state bit by bit. Bytes may be the state itself, so they are copied.
-      const isWhole = isChunk(state) || Array.isArray(state);
-      const chunks = isWhole ? [state].flat().map(copyOf) : state;
-      if (isWhole) this.#resume();
-      for await (const chunk of chunks) {
-        if (!isChunk(chunk))
-          throw new Error(`a chunk is of type ${typeof chunk}, not text or bytes`);
-        yield chunk;
-      }
-    } catch (error) {
-      throw wrapped('STATE_MACHINE', 'snapshot failed', error);
-    }
+    const { applier } = host;
+    const { index } = applier;
+    applier.heldAt = index;
+    const isRead = (): void => {
+      applier.heldAt = undefined;
+      host.wake();
+    };
+    void this.#enqueue(async () => {
+      if (applier.index === index) done(await hashOf(host.machine, isRead));
+    });
   }
 
   #resume(): void {
@@ -149,22 +173,15 @@ export class Snapshots {
 
   /** Loads the snapshot file, whose header this is. */
   async restore(snapshot: Snapshot): Promise<void> {
-    const { machine, applier } = this.#host;
-    const chunks = blocksOf(this.#path(SNAPSHOT), 1);
+    const { machine, applier, comparisons } = this.#host;
     this.isRestoring = true;
-    try {
-      await machine.restore(chunks);
-      // A `restore` that forgets to await would otherwise go on with a part of the state.
-      if (!(await chunks.next()).done) throw new Error('it returned before it had read all chunks');
-    } catch (error) {
-      throw wrapped('STATE_MACHINE', 'restore failed', error);
-    } finally {
-      await chunks.return(undefined);
-    }
+    comparisons.distrust();
+    await restoreFrom(machine, blocksOf(this.#path(SNAPSHOT), 1));
     if (this.#host.isStopped) return;
     this.isRestoring = false;
     this.#saved = snapshot;
     this.#savedBytes = applier.bytes;
+    this.#firstBytes = applier.bytes;
     applier.skipTo(snapshot);
     this.#resume();
   }
@@ -173,8 +190,4 @@ export class Snapshots {
     await rename(this.#path(name), this.#path(SNAPSHOT));
     syncName(this.#path(SNAPSHOT));
   }
-}
-
-function copyOf(chunk: unknown): unknown {
-  return chunk instanceof Uint8Array ? Buffer.from(chunk) : chunk;
 }

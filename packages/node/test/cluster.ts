@@ -44,6 +44,8 @@ export class Cluster {
   static async start(size: number, options: Options = {}): Promise<Cluster> {
     const cluster = await Cluster.plan(size, options);
     await Promise.all(cluster.ids.map((id) => cluster.open(id)));
+    await cluster.nodes[1].bootstrap();
+    for (const id of cluster.ids) await cluster.read(id);
     return cluster;
   }
 
@@ -59,9 +61,19 @@ export class Cluster {
     return join(this.root, `${id}`, name);
   }
 
-  async open(id: number, options: Options = {}): Promise<RaftNode<number>> {
+  async open(id: number, options: Options = {}, open = openNode): Promise<RaftNode<number>> {
     const list: string[] = [];
-    const node = await openNode({
+    const node = await open(this.optionsOf(id, options, list));
+    node.on('error', (error) => {
+      this.errors[id] = error;
+    });
+    this.lists[id] = list;
+    this.nodes[id] = node;
+    return node;
+  }
+
+  optionsOf(id: number, options: Options = {}, list: string[] = []): NodeOptions<number> {
+    return {
       id,
       directory: this.path(id),
       peers: Object.fromEntries(this.ids.map((one) => [one, this.address(one)])),
@@ -79,13 +91,7 @@ export class Cluster {
       },
       ...this.#options,
       ...options,
-    });
-    node.on('error', (error) => {
-      this.errors[id] = error;
-    });
-    this.lists[id] = list;
-    this.nodes[id] = node;
-    return node;
+    };
   }
 
   async read(id: number): Promise<string[]> {

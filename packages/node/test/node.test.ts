@@ -149,7 +149,10 @@ describe('a node', { timeout: 120_000 }, () => {
       return { certFile: cert, keyFile: key, caFile: ours.ca };
     };
     const cluster = await Cluster.plan(3, { tls: await filesOf(ours) });
-    await Promise.all([cluster.open(1), cluster.open(2)]);
+    await Promise.all(cluster.ids.map((id) => cluster.open(id)));
+    await cluster.nodes[1].bootstrap();
+    await Promise.all([cluster.read(2), cluster.read(3)]);
+    await cluster.nodes[3].close();
     expect(await cluster.nodes[1].propose('secret')).toBe(1);
 
     await cluster.open(3, { tls: await filesOf(theirs) });

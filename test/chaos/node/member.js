@@ -1,8 +1,8 @@
 // One process of node.test.ts: registers and counters on @lockstep/node, called through IPC.
 import net from 'node:net';
-import { openNode } from '@lockstep/node';
+import { openNode, recoverCluster } from '@lockstep/node';
 
-const options = JSON.parse(process.argv[2] ?? '');
+const { recoverAt, ...options } = JSON.parse(process.argv[2] ?? '');
 /** @type {Map<string, any>} */
 const values = new Map();
 
@@ -11,7 +11,8 @@ const { connect } = net;
 const localAddress = `127.0.1.${options.id}`;
 Object.assign(net, { connect: (/** @type {any} */ to) => connect({ ...to, localAddress }) });
 
-const node = await openNode({
+/** @type {import('@lockstep/node').NodeOptions<unknown>} */
+const all = {
   ...options,
   apply(command) {
     const { op, key, value } = JSON.parse(command.toString());
@@ -28,7 +29,9 @@ const node = await openNode({
       values.set(key, value);
     }
   },
-});
+};
+const recovered = recoverAt && (await recoverCluster(all, recoverAt));
+const node = await openNode({ ...all, ...recovered });
 
 /** @type {(request: any) => Promise<unknown>} */
 async function answer(request) {
@@ -49,4 +52,4 @@ process.on('message', async (/** @type {any} */ { number, request }) => {
   process.send?.({ number, reply });
 });
 process.on('disconnect', () => process.exit());
-process.send?.({ number: 0, reply: { outcome: 'ok' } });
+process.send?.({ number: 0, reply: { outcome: 'ok', result: recovered } });

@@ -22,15 +22,16 @@ const FAULT_MS = 2500;
 const pick = <T>(items: readonly T[]): T => items[Math.floor(Math.random() * items.length)]!;
 
 it.runIf(isLong && process.platform === 'linux')(
-  '@lockstep/node is linearizable through kills, pauses, partitions, snapshots and new members',
+  '@lockstep/node is linearizable through kills, pauses, partitions, new members, wiped directories and recoveries',
   async () => {
-    const cluster = await NodeProcesses.plan(3 + ROUNDS);
+    const cluster = await NodeProcesses.plan(3 + 3 * ROUNDS);
     let isRunning = true;
     onTestFinished(() => {
       isRunning = false;
       return cluster.close();
     });
     let members = [1, 2, 3];
+    let lastId = 3;
     await Promise.all(members.map((id) => cluster.start(id)));
 
     const history: Operation[] = [];
@@ -60,8 +61,17 @@ it.runIf(isLong && process.platform === 'linux')(
       until(isDone, 90_000, () => cluster.output);
     const manage = (op: string, ...args: unknown[]) =>
       eventually(async () => (await cluster.call(pick(members), { op, args })).outcome === 'ok');
+    await manage('bootstrap');
+    const kill = (...ids: number[]) => Promise.all(ids.map((id) => cluster.kill(id)));
+    const add = async () => {
+      const id = ++lastId;
+      await cluster.start(id);
+      await manage('addMember', id, cluster.address(id));
+      members.push(id);
+      return id;
+    };
     const restart = async (...ids: number[]) => {
-      await Promise.all(ids.map((id) => cluster.kill(id)));
+      await kill(...ids);
       await sleep(FAULT_MS / 2);
       await Promise.all(ids.map((id) => cluster.start(id)));
     };
@@ -82,15 +92,41 @@ it.runIf(isLong && process.platform === 'linux')(
       },
       (_, follower) => manage('transferLeadership', follower),
       async (leader, follower, round) => {
-        const [added, removed] = [4 + round, round % 2 === 0 ? leader : follower];
-        await cluster.start(added);
-        await manage('addMember', added, cluster.address(added));
-        members.push(added);
+        const [added, removed] = [await add(), round % 2 === 0 ? leader : follower];
         await Promise.all([manage('promoteMember', added), restart(leader)]);
         members = members.filter((id) => id !== removed);
         await manage('removeMember', removed);
       },
       () => restart(...members),
+      // A majority returns without its directories, until the third member refuses it.
+      async (_, follower, round) => {
+        const wiped = members.filter((id) => id !== follower);
+        await kill(...members);
+        for (const id of wiped)
+          await cluster.start(id, { directory: cluster.path(`${id}-${round}`) });
+        await sleep(FAULT_MS);
+        const from = cluster.output.length;
+        await cluster.start(follower);
+        await eventually(() => cluster.output.includes('has run with another directory', from));
+        await kill(...wiped);
+        // A member that has learned of the refusal has ended by itself.
+        expect(wiped).toEqual(expect.arrayContaining(cluster.crashed.splice(0)));
+        await Promise.all(wiped.map((id) => cluster.start(id)));
+      },
+      // A follower is recovered. The other two return, and run on as the old cluster.
+      async (leader, survivor) => {
+        const lost = members.filter((id) => id !== survivor);
+        // Once it is part of every majority, the survivor has every acknowledged command.
+        await kill(...lost.filter((id) => id !== leader));
+        await eventually(() => perform('recovery', survivor, { op: 'add', key: 'last', value: 1 }));
+        await kill(leader, survivor);
+        members = [survivor];
+        await Promise.all(lost.map((id) => cluster.start(id)));
+        const recoverAt = cluster.address(survivor);
+        cluster.formation = (await cluster.start(survivor, { recoverAt })) as object;
+        for (const _ of lost) await manage('promoteMember', await add());
+        await kill(...lost);
+      },
     ];
     for (let round = 0; round < ROUNDS; round++) {
       for (const fault of faults) {

@@ -16,6 +16,8 @@ export interface Reply {
 
 export class NodeProcesses {
   output = '';
+  /** The options `peers` and `cluster`, after a recovery. */
+  formation: object = {};
   /** The members that ended without being killed. */
   readonly crashed: number[] = [];
   readonly #root = mkdtempSync(join(tmpdir(), 'lockstep-node-chaos-'));
@@ -58,19 +60,26 @@ export class NodeProcesses {
     this.#held.clear();
   }
 
+  path(name: string): string {
+    return join(this.#root, name);
+  }
+
   address(id: number): string {
     return this.#relays[id - 1]!.address;
   }
 
-  async start(id: number): Promise<void> {
+  /** Resolves with the new cluster's options, if `more` has `recoverAt`. */
+  async start(id: number, more: object = {}): Promise<unknown> {
     const options = {
       id,
-      directory: join(this.#root, `${id}`),
+      directory: this.path(`${id}`),
       peers: Object.fromEntries([1, 2, 3].map((one) => [one, this.address(one)])),
       listen: `127.0.0.1:${this.#ports[id - 1]}`,
       electionMs: 300,
       timeoutMs: 2000,
       snapshotBytes: 2000,
+      ...this.formation,
+      ...more,
     };
     const program = new URL('./member.js', import.meta.url);
     const child = fork(program, [JSON.stringify(options)], { execArgv: [], silent: true });
@@ -89,9 +98,10 @@ export class NodeProcesses {
       for (const resolve of waiting.values()) resolve({ outcome: 'unknown', error: 'killed' });
     });
     this.#running.set(id, child);
-    const { outcome } = await new Promise<Reply>((resolve) => waiting.set(0, resolve));
+    const { outcome, result } = await new Promise<Reply>((resolve) => waiting.set(0, resolve));
     if (outcome !== 'ok') throw new Error(`member ${id} did not start: ${this.output}`);
     this.#waiting.set(id, waiting);
+    return result;
   }
 
   signal(id: number, signal: NodeJS.Signals): void {

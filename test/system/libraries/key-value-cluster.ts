@@ -47,6 +47,7 @@ export class KeyValueCluster {
     const initial = [1, 2, 3].map((one) => this.address(one));
     const flags = [`--id=${id}`, `--cluster=${initial}`, `--snapshot-bytes=${SNAPSHOT_BYTES}`];
     flags.push(`--port=${this.#httpPort(id)}`);
+    if (id === 1 && this.output[id] === undefined) flags.push('--bootstrap');
     if (id > 3) flags.push(`--listen=${this.address(id)}`);
     const child = spawnTied(process.execPath, [this.#main, ...flags], {
       cwd: this.directory,

@@ -15,6 +15,7 @@ async function main(): Promise<void> {
     options: {
       id: { type: 'string' },
       cluster: { type: 'string', default: '127.0.0.1:7601,127.0.0.1:7602,127.0.0.1:7603' },
+      bootstrap: { type: 'boolean' },
       listen: { type: 'string' },
       port: { type: 'string' },
       'snapshot-bytes': { type: 'string', default: '16777216' },
@@ -30,6 +31,7 @@ async function main(): Promise<void> {
     snapshotBytes: Number(flags['snapshot-bytes']),
   });
   node.on('error', exit);
+  if (flags.bootstrap) await node.bootstrap();
   const port = Number(flags.port ?? 7500 + id);
   await once(createHttpServer(node).listen(port, '127.0.0.1'), 'listening');
   console.log(`member ${id} listens on 127.0.0.1:${port}`);

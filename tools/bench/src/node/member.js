@@ -18,6 +18,7 @@ const node = await openNode({
   },
   log() {},
 });
+if (id === '1') await node.bootstrap();
 
 /** @type {(proposers: number, ms: number) => Promise<string>} */
 async function turn(proposers, ms) {
