@@ -109,3 +109,26 @@ it.runIf(canRun)(
     await member.line('Sent READY=1');
   },
 );
+
+it.runIf(canRun)('`lock` takes the locks of the default ports that are open', async () => {
+  const { directory, node } = await openMachine();
+  const held = async (): Promise<string[]> => {
+    const { locks } = JSON.parse(await node([MAIN, 'locks', '--json', 'job']).line('}'));
+    return locks.map(({ door }: { door: string }) => door).sort();
+  };
+  for (const [flags, variables, expected] of [
+    [[], {}, ['etcd', 'redis']],
+    [[], { LOCKSTEP_ENDPOINTS: '127.0.0.1:2379' }, ['etcd', 'redis']],
+    [['--listen-redis', 'none'], {}, ['etcd']],
+    [['--listen-etcd', 'none'], {}, ['redis']],
+  ] as const) {
+    const member = node([MAIN, 'serve', '--data-dir', join(directory, 'data'), ...flags]);
+    await member.line(' is ready');
+    const holder = node([MAIN, 'lock', 'job'], variables);
+    await holder.line('holding');
+    expect(await held()).toEqual(expected);
+    holder.child.kill('SIGINT');
+    await once(holder.child, 'exit');
+    await member.stop();
+  }
+});

@@ -238,17 +238,12 @@ describe.runIf(process.platform === 'linux')('lockstep lock --endpoints', () => 
     return client;
   }
 
-  it("waits for the client's lock, which the variable alone does not select", async () => {
+  it("waits for the client's lock, and leaves the Redis lock alone", async () => {
     const client = await openClient();
     const hold = await client.lock('same', { ttl: 120_000 });
     const waiter = lockAt(leader, 'same', '--', 'sh', '-c', 'echo $LOCKSTEP_TOKEN; exit 7');
     expect(await lockAt(leader, '--wait', '100ms', 'same', 'true').exit).toBe(75);
-    const variables = { LOCKSTEP_ENDPOINTS: etcdOf(leader), LOCKSTEP_REDIS: portsOf(leader) };
-    const words = [MAIN, 'lock', '--wait', '30s', 'same', 'true'];
-    const released = watch(
-      spawn(process.execPath, words, { env: { ...process.env, ...variables } }),
-    );
-    expect([await released.exit, waiter.output]).toEqual([0, '']);
+    expect([await redis.call('EXISTS', 'same'), waiter.output]).toEqual([0, '']);
     await hold.release();
     expect((await waiter.prints(/^(\d+)$/m))[0]).toBeGreaterThan(hold.token);
     expect([await waiter.exit, await client.leader('same')]).toEqual([7, null]);

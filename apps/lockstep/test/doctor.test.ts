@@ -116,11 +116,11 @@ it('notes one name in two protocols, with a command that bridges it', async () =
   const take = () => member.redis('LOCK', 'ACQUIRE', 'stock', 'me', 'EX', 3600);
   await member.redis('SELECT', 3);
   await take();
-  const command = "bridge add 'stock' --redis 'stock' --redis-db 3 --zookeeper '/locks/stock'";
+  const command = 'bridge add stock --redis stock --redis-db 3 --zookeeper /locks/stock';
   expect(await doctor()).toEqual({ code: before.code, command });
 
   await member.redis('LOCK', 'RELEASE', 'stock', 'me');
-  await member.run(...command.replaceAll("'", '').split(' '));
+  await member.run(...command.split(' '));
   expect([await take(), await doctor()]).toEqual([null, before]);
 });
 

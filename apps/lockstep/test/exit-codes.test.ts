@@ -107,6 +107,26 @@ it('the suggested undo works for any name, and skips writes that changed nothing
   }
 });
 
+it('a rollback neither frees nor revives a SETNX lock, and restores a default', async () => {
+  const { run, put, redis } = await open('redis');
+  await redis('SETNX', '/default', '5');
+  await redis('SETNX', '/passed', 'a');
+  await redis('SETNX', '/released', 'a');
+  await redis('SETNX', '/taken-over', '1700000000');
+  const revision = await put('/max=20');
+  await put('/max=0', '/default=6');
+  await redis('DEL', '/passed', '/released');
+  await redis('SETNX', '/passed', 'b');
+  await redis('SETNX', '/new', 'b');
+  await redis('GETSET', '/taken-over', '1700000060');
+  const values = () =>
+    redis('MGET', '/max', '/default', '/passed', '/released', '/new', '/taken-over');
+  const rollback = `rollback / --to ${revision} --yes`;
+  expect(await failure(run(rollback))).toContain('may be a lock');
+  expect(await failure(run(`${rollback} --partial`))).toContain('4 keys could not');
+  expect(await values()).toEqual(['20', '5', 'b', null, 'b', '1700000060']);
+});
+
 it.each([7, 8])('--partial restores the keys beside a Redis set, at level %i', async (level) => {
   const { run, put, read, redis } = await open('redis', level);
   await redis('SADD', '/hosts', 'a');

@@ -514,7 +514,7 @@ describe('the administrator', () => {
     );
     const { out } = await run('doctor');
     expect(out).toContain("refused tenant pay the redis name 'bull:\\x1b[2J'");
-    expect(out).toMatch(/lockstep tenant set .*pay --add-prefix 'redis=bull:'/);
+    expect(out).toMatch(/lockstep tenant set .*pay --add-prefix redis=bull: /);
   });
 
   it("is not advised by doctor to add another tenant's prefix", async () => {

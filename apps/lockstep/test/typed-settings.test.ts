@@ -28,6 +28,28 @@ function refusalOf(read: () => unknown) {
   return 'accepted';
 }
 
+describe('a file that a failed template has left', () => {
+  it.each(['', '\n \n', '\ufeff', '# settings\n', '---\n', '{}', 'null', 'name:\ndata-dir:\n'])(
+    'is refused if it is %j',
+    (text) => expect(refusalOf(() => yaml(text))).toContain('it has no settings'),
+  );
+
+  it.each(['data-dir:', "data-dir: ''", 'initial-cluster:', 'initial-cluster: ""'])(
+    'is refused if it has %s',
+    (line) => expect(refusalOf(() => yaml(`name: n1\n${line}\n`))).toMatch(/a\.yaml:2: /),
+  );
+
+  it.each(['', '# settings\n'])('is refused if it is the zoo.cfg %j', (text) => {
+    expect(refusalOf(() => zooCfg(text))).toContain('it has no settings');
+  });
+
+  it("may have a blank key that a flag sets, or that etcd's sample leaves blank", () => {
+    const config = file('a.yaml', 'name: n1\ndata-dir:\n');
+    expect(readServeSettings({ config, 'data-dir': '/d' }, {}).settings['data-dir']).toBe('/d');
+    expect(refusalOf(() => readServeSettings({ 'config-file': config }, {}))).toBe('accepted');
+  });
+});
+
 describe('a value', () => {
   it.each([
     ['quota-backend-bytes', '2GB', '2000000000'],

@@ -14,7 +14,7 @@ export const httpServer: Resource = {
       if (request.method === 'PUT') stock = await text(request);
       response.end(stock);
     };
-    const fence = fenceRequests({ store: new MemoryFenceStore() });
+    const fence = fenceRequests({ store: new MemoryFenceStore(), resource: () => 'stock' });
     const server = createServer((request, response) => {
       if (guarded) void fence(request, response, () => handle(request, response));
       else void handle(request, response);

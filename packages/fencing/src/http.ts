@@ -9,11 +9,15 @@ import type { TokenSigner } from './token-signer.ts';
 
 export interface HttpFence {
   readonly store: FenceStore;
-  /** Names the resource of a request; used as it is. Default: the request's `canonicalPath`. */
-  readonly resource?: (request: IncomingMessage) => string;
+  /**
+   * Names the data that a request changes. All routes that change the same data must give it the
+   * same name. `'path'` is the request's `canonicalPath`, for a service in which each piece of data
+   * has exactly one path, such as a file store.
+   */
+  readonly resource: ((request: IncomingMessage) => string) | 'path';
   /** Accept only tokens that were signed for the resource. */
   readonly signer?: TokenSigner;
-  /** Paths that differ in letter case are different resources. Default: false, as in Express. */
+  /** With `'path'`: letter case tells resources apart. Default: false, as in Express. */
   readonly caseSensitive?: boolean;
   /** Whether a response with this status rolls the work back. Default: 400 and above. */
   readonly rollbackOn?: (status: number) => boolean;
@@ -50,11 +54,14 @@ interface Target {
  * if the caller does not answer at once, the client gets a 500.
  */
 export function fenceRequests(options: HttpFence) {
+  if (typeof options.resource !== 'function' && options.resource !== 'path') {
+    throw new TypeError(RESOURCE_NEEDED);
+  }
   let hasWarned = false;
 
   function targetOf(request: IncomingMessage, header: string): Target {
     const { store, resource, signer } = options;
-    if (resource !== undefined) {
+    if (resource !== 'path') {
       const name = resourceName(resource(request));
       if (name === request.url && !hasWarned) {
         hasWarned = true;
@@ -110,9 +117,14 @@ export function fenceRequests(options: HttpFence) {
   };
 }
 
+const RESOURCE_NEEDED =
+  'fenceRequests needs `resource`: a function that names the data that a request changes, ' +
+  "such as (request) => 'stock:' + Number(request.params.id). If no two paths change the " +
+  "same data, pass resource: 'path'.";
+
 const RAW_URL_WARNING =
   'fenceRequests: `resource` returns request.url, so a stale token passes with another query ' +
-  'string or spelling of the path. Remove the `resource` option to use the canonical path.';
+  "string or spelling of the path. Name the data instead, or pass resource: 'path'.";
 
 function tokenOf(header: string, signer: TokenSigner | undefined, names: string[]): number {
   if (!signer) return parseToken(header);

@@ -16,7 +16,7 @@ import { serve } from './serve.ts';
 
 describe.each(EXPRESS)('%s', (_, express) => {
   function shop(options: Partial<HttpFence> = {}, mounts = ['/stock', '/orders']) {
-    const fence = fenceRequests({ store: new MemoryFenceStore(), ...options });
+    const fence = fenceRequests({ store: new MemoryFenceStore(), resource: 'path', ...options });
     const app = express();
     for (const mount of mounts) app.use(mount, fence);
     return serve(app.use((_request, response) => response.send('written')));
@@ -42,6 +42,19 @@ describe.each(EXPRESS)('%s', (_, express) => {
     expect(await status('/stock/other', 1)).toBe(200);
   });
 
+  it('gives all routes of a named resource one mark, also beside the marks of paths', async () => {
+    const store = new MemoryFenceStore();
+    await store.guard('/stock/7', 34, async () => undefined);
+    const app = express().use('/stock', fenceRequests({ store, resource: 'path' }));
+    const resource = (request) => `stock:${Number(request.params.id)}`;
+    app.use('/stock/:id', fenceRequests({ store, resource }));
+    const { status } = await serve(app.use((_request, response) => response.end()));
+    expect(await status('/stock/42', 34)).toBe(200);
+    for (const path of ['/stock/42/sell', '/stock/042', '/stock/7']) {
+      expect(await status(path, 33), path).toBe(412);
+    }
+  });
+
   it('keeps the mount path', async () => {
     const { status } = await shop();
     expect(await status('/stock/42', 9)).toBe(200);
@@ -54,7 +67,7 @@ describe.each(EXPRESS)('%s', (_, express) => {
       request.url = request.url.replace('/v1', '');
       next();
     });
-    app.use('/stock', fenceRequests({ store: new MemoryFenceStore() }));
+    app.use('/stock', fenceRequests({ store: new MemoryFenceStore(), resource: 'path' }));
     const { status } = await serve(app.use((_request, response) => response.end()));
     expect([await status('/stock/42', 2), await status('/v1/stock/42', 1)]).toEqual([200, 412]);
   });
@@ -105,10 +118,15 @@ describe.each(EXPRESS)('%s', (_, express) => {
     const warn = vi.spyOn(process, 'emitWarning');
     onTestFinished(() => warn.mockRestore());
     await (await shop({ resource: (request) => request.url! })).status('/stock/42?books=7', 2);
-    expect(warn).toHaveBeenCalledWith(expect.stringContaining('Remove the `resource` option'));
+    expect(warn).toHaveBeenCalledWith(expect.stringContaining('Name the data instead'));
     const { status } = await shop({ resource: () => undefined as never });
     expect(await status('/stock/42', 2)).toBe(400);
   });
+});
+
+it.each([undefined, null, 'stock'])('refuses to start with the resource %s', (resource) => {
+  const options = { store: new MemoryFenceStore(), resource } as HttpFence;
+  expect(() => fenceRequests(options)).toThrow('fenceRequests needs `resource`');
 });
 
 it('a canonical path is printable ASCII and its own canonical path', () => {

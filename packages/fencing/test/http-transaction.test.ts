@@ -41,7 +41,9 @@ describe.each(EXPRESS)('%s', (_, express) => {
       response.set('X-Before', 'kept');
       next();
     });
-    return serve(app.use(fenceRequests(options as HttpFence)).use(handler));
+    return serve(
+      app.use(fenceRequests({ resource: 'path', ...options } as HttpFence)).use(handler),
+    );
   }
 
   const answers: Record<string, RequestHandler> = {
@@ -215,7 +217,7 @@ describe('node:http', () => {
   };
   it.each(Object.entries(answers))('work after `await %s` is committed too', async (_, answer) => {
     const { store, sell, sales } = await openShop();
-    const fence = fenceRequests({ store });
+    const fence = fenceRequests({ store, resource: 'path' });
     const { send } = await serve((request, response) =>
       fence(request, response, async () => {
         await answer(response);
@@ -229,7 +231,7 @@ describe('node:http', () => {
 
   it('a streamed body of known length is incomplete until the commit', async () => {
     const { store, sell } = await openShop();
-    const fence = fenceRequests({ store });
+    const fence = fenceRequests({ store, resource: 'path' });
     const { send } = await serve((request, response) =>
       fence(request, response, () => {
         sell(Number(request.url!.slice(1)));
@@ -242,7 +244,7 @@ describe('node:http', () => {
 
   it('a handler that throws: 500 and a rollback, or the answer of whoever catches', async () => {
     const { store, sell, sales } = await openShop();
-    const fence = fenceRequests({ store });
+    const fence = fenceRequests({ store, resource: 'path' });
     const { send } = await serve((request, response) => {
       const handled = fence(request, response, async () => {
         sell(1);

@@ -20,7 +20,7 @@ async function serve(
   store: FenceStore = new MemoryFenceStore(),
   options: Partial<HttpFence> = {},
 ) {
-  const fence = fenceRequests({ store, ...options });
+  const fence = fenceRequests({ store, resource: 'path', ...options });
   const server = createServer((request, response) => {
     void fence(request, response, () => handler(response));
   });

@@ -127,6 +127,7 @@ export const FEATURES = {
   redisSentinelPrimaries: [10, "Valkey's names for Sentinel's subcommands."],
   etcdMove: [10, "A cluster restored from etcd's directories keeps its id, and agrees on hashes."],
 
+  literalNames: [11, "The command in a tenant's refusal has `--escaped` if its prefix needs that."],
   issuedTokens: [11, 'By default, a fenced write refuses a token that was never issued.'],
   consulMachines: [
     11,

@@ -44,6 +44,8 @@ export interface KeyStore {
 
 /** A store's keys as `lockstep changes` records them and `lockstep rollback` restores them. */
 export interface Settings {
+  /** Says why a rollback from `present` to `old` could free or revive a lock, if it could. */
+  lockDoubt?(old: SettingValue | undefined, present: SettingValue | undefined): string | undefined;
   /** The key that a record belongs to. Defaults to the record's own key. */
   keyOf?(recordKey: ByteString): ByteString;
   /** `get` has the records from before or after a transaction. Undefined if the key is absent. */
@@ -111,3 +113,5 @@ export interface LeaseName {
   /** The protocol's word, such as `lease` or `session`. */
   readonly kind: string;
 }
+
+type SettingValue = Pick<Setting, 'value' | 'form'>;

@@ -121,7 +121,7 @@ describe.runIf(testsWith('chromium'))('the console in Chromium', () => {
     await page.reload();
     await expectText(
       page.getByLabel('Unbridged lock'),
-      `lockstep bridge add 'jobs/billing' --etcd '/jobs/billing' --redis '${name}'`,
+      `lockstep bridge add jobs/billing --etcd /jobs/billing --redis ${name}`,
     );
     await callRedis(member, 'LOCK', 'RELEASE', name, 'me');
     await page.reload();

@@ -1,4 +1,5 @@
 import { CLIENT_DIFFERENCES } from './client-differences.ts';
+import { DEFAULT_DIFFERENCES } from './default-differences.ts';
 import { SESSION_DIFFERENCES } from './session-differences.ts';
 import type { Difference } from './verdict.ts';
 
@@ -34,6 +35,7 @@ const afterStall = (request: string): string =>
 
 export const DIFFERENCES: readonly Difference[] = [
   ...CLIENT_DIFFERENCES,
+  ...DEFAULT_DIFFERENCES,
   ...SESSION_DIFFERENCES,
   {
     releases: ['0.5.0', '0.6.0', '0.7.0'],

@@ -14,6 +14,17 @@ const EDITS = [
   ['test/system/one-holder/one-holder.test.ts', 'src/arrival.ts', 'src/late/time-limits.ts'],
 ] as const;
 
+/** The upgrade step for `fenceRequests`. A test's own `resource` comes later, and so wins. */
+function nameResources(directory: string): void {
+  for (const name of ['http', 'http-resource', 'http-transaction']) {
+    const path = join(directory, `packages/fencing/test/${name}.test.ts`);
+    const source = readFileSync(path, 'utf8')
+      .replaceAll('fenceRequests(options as HttpFence)', 'fenceRequests({ ...options })')
+      .replaceAll('fenceRequests({', "fenceRequests({ resource: 'path',");
+    writeFileSync(path, source);
+  }
+}
+
 /** Up to 0.7.0, the tests need this program, which today's installer no longer builds. */
 function buildGoLocks(directory: string): void {
   const cwd = join(directory, 'test/interop/redis/locks/go');
@@ -30,6 +41,7 @@ export function makeTree(release: Release, directory: string): void {
     const path = join(directory, file);
     if (existsSync(path)) writeFileSync(path, readFileSync(path, 'utf8').replace(before, after));
   }
+  nameResources(directory);
   buildGoLocks(directory);
   const product = ['packages', 'apps']
     .flatMap((parent) => readdirSync(join(directory, parent)).map((name) => join(parent, name)))

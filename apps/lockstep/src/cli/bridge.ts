@@ -1,4 +1,5 @@
 import { type Command, InvalidArgumentError } from 'commander';
+import { withNames } from './names.ts';
 import { type AdminFlags, adminOption, outputOption, reasonOption } from './shared-flags.ts';
 import { wholeNumber } from './values.ts';
 
@@ -59,7 +60,7 @@ export function declareBridge(program: Command): void {
       .addOption(outputOption());
 
   const add = "Bridge a lock. With a final *, as in 'jobs/*', every lock that begins so.";
-  withAllowances(command('add <name>', add))
+  withNames(withAllowances(command('add <name>', add)), { options: PROTOCOLS })
     .option('--etcd <prefix>', 'The etcd prefix. Defaults to NAME/. Can be repeated.', collect)
     .option('--zookeeper <path>', 'The parent node. Defaults to /NAME. Can be repeated.', collect)
     .option('--redis <key>', 'The Redis key. Defaults to NAME. Can be repeated.', collect)
@@ -81,7 +82,7 @@ export function declareBridge(program: Command): void {
       await (await loadBridgeCommands()).changeBridge(change, flags);
     });
 
-  withAllowances(command('allow <name>', 'Accept what `doctor` reports about a bridge.'))
+  withNames(withAllowances(command('allow <name>', 'Accept what `doctor` reports about a bridge.')))
     .addOption(reasonOption())
     .action(async (name: string, flags: AllowFlags) => {
       const change = { action: 'allow', name, ...allowancesOf(flags) } as const;
@@ -92,7 +93,7 @@ export function declareBridge(program: Command): void {
     (await loadBridgeCommands()).printBridges(flags),
   );
 
-  command('remove <name>', 'End a bridge. Each protocol then has its own lock again.')
+  withNames(command('remove <name>', 'End a bridge. Each protocol then has its own lock again.'))
     .addOption(reasonOption())
     .action(async (name: string, flags: AdminFlags) =>
       (await loadBridgeCommands()).changeBridge({ action: 'remove', name }, flags),

@@ -2,13 +2,30 @@ import { LockstepError } from '@lockstep/model';
 import { type Command, Option as Flag, InvalidArgumentError } from 'commander';
 import { DEFAULT_ETCD } from '../client/default-addresses.ts';
 import type { EtcdFlags } from '../client/etcd-client.ts';
+import { ETCD_TTL_MS } from '../client/etcd-ttl.ts';
 import type { ElectFlags } from '../commands/locks/elect.ts';
-import { type OutputFlags, outputOption } from './shared-flags.ts';
+import type { PortFlags } from '../commands/locks/hold/ports.ts';
+import { type OutputFlags, outputOption, redisOption } from './shared-flags.ts';
 import { durationOf } from './values.ts';
 
 const USAGE = 'write lockstep elect [options] NAME -- COMMAND';
 
-export const isEtcdTtl = (ms: number): boolean => ms >= 1000 && ms <= 24 * 3_600_000;
+export const isEtcdTtl = (ms: number): boolean => ms >= ETCD_TTL_MS.min && ms <= ETCD_TTL_MS.max;
+
+export const BOTH_LOCKS =
+  'The name is taken both as an etcd lock, as by the client libraries, and as a Redis lock.\n' +
+  'To take only one of them, pass only --endpoints or only --redis.';
+
+export const sourcesOf = (command: Command): PortFlags['sources'] => ({
+  redis: command.getOptionValueSource('redis')!,
+  endpoints: command.getOptionValueSource('endpoints')!,
+});
+
+export const endpointsOption = (): Flag =>
+  new Flag(
+    '--endpoints <host:port,…>',
+    'etcd addresses of members, tried in order. Use https:// for TLS. [LOCKSTEP_ENDPOINTS]',
+  ).default(DEFAULT_ETCD.join(','));
 
 export function declareElect(program: Command): void {
   addEtcdFlags(program.command('elect <name> <command...>'))
@@ -22,9 +39,13 @@ export function declareElect(program: Command): void {
       `
 If the leadership is lost, the command and its children get SIGTERM and then SIGKILL before another
 candidate can lead. This process then campaigns again. When the command exits, this process resigns
-and exits with the command's code, or 128 + its signal.`,
+and exits with the command's code, or 128 + its signal.
+
+${BOTH_LOCKS}`,
     )
     .passThroughOptions()
+    .addOption(redisOption())
+    .option('--redis-user <name>', 'Redis ACL user, whose password is in LOCKSTEP_REDIS_PASSWORD.')
     .addOption(
       new Flag('--ttl <duration>', 'How long a dead leader blocks its successor: 1s to 24h.')
         .argParser(timeToLive)
@@ -32,13 +53,15 @@ and exits with the command's code, or 128 + its signal.`,
     )
     .option('--value <text>', 'What observers see as the leader. Default: hostname:pid.')
     .option('--once', 'Exit with 76 after losing the leadership, instead of campaigning again.')
-    .action(async (name: string, command: string[], flags: ElectFlags) => {
+    .action(async (name: string, command: string[], flags: ElectFlags, self: Command) => {
       const words = command[0] === '--' ? command.slice(1) : command;
       if (!words[0] || (words === command && words[0].startsWith('-'))) {
         throw new LockstepError('INVALID_OPTION', 'command', `'${words[0] ?? ''}'`, USAGE);
       }
       const { runElected } = await import('../commands/locks/elect.ts');
-      process.exit(await runElected(checkedName(name), words, flags));
+      process.exit(
+        await runElected(checkedName(name), words, { ...flags, sources: sourcesOf(self) }),
+      );
     });
 
   addEtcdFlags(program.command('step-down <name>'))
@@ -56,11 +79,7 @@ and exits with the command's code, or 128 + its signal.`,
 
 function addEtcdFlags(command: Command): Command {
   return command
-    .option(
-      '--endpoints <host:port,…>',
-      'etcd addresses of members, tried in order. Use https:// for TLS. [LOCKSTEP_ENDPOINTS]',
-      DEFAULT_ETCD.join(','),
-    )
+    .addOption(endpointsOption())
     .option('--user <name>', 'etcd user.')
     .option('--password <text>', 'Password of --user. [LOCKSTEP_ETCD_PASSWORD]');
 }

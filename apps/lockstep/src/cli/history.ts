@@ -1,5 +1,6 @@
 import { type Command, Option as Flag, InvalidArgumentError } from 'commander';
 import type { HistoryFlags } from '../commands/locks/history.ts';
+import { withNames } from './names.ts';
 import { adminOption, outputOption, protocolOption } from './shared-flags.ts';
 import { printAssumed, type TypedTime, typedTimeOf } from './time.ts';
 import { wholeNumber } from './values.ts';
@@ -15,8 +16,7 @@ type Times = Partial<Record<'at' | 'since' | 'until', TypedTime>>;
 export function declareHistory(program: Command): void {
   const time = (flag: string, doc: string): Flag =>
     new Flag(`${flag} <time>`, doc).argParser((text) => typedTimeOf(text, flag === '--until'));
-  program
-    .command('history')
+  withNames(program.command('history'), { options: ['holder'] })
     .argument('[name]', "The lock, or a prefix such as 'job:*'. Defaults to all.", someText)
     .description('Show who held a lock and how each hold ended, beside the events of the cluster.')
     .addOption(adminOption())

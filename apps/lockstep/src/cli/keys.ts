@@ -1,6 +1,7 @@
 import { type Command, Option as Flag } from 'commander';
 import type { ChangeOptions, KeyOptions } from '../commands/keys/keys.ts';
 import type { WatchOptions } from '../commands/keys/watch.ts';
+import { withNames } from './names.ts';
 import { adminOption, outputOption, protocolOption, reasonOption } from './shared-flags.ts';
 import { wholeNumber } from './values.ts';
 
@@ -18,8 +19,7 @@ export const addKeyCommand = (
   description: string,
   noun: 'key' | 'keys',
 ): Command =>
-  program
-    .command(usage)
+  withNames(program.command(usage))
     .description(description)
     .addOption(adminOption())
     .addOption(protocolOption(`Protocol of the ${noun}. Defaults to etcd.`))
@@ -41,10 +41,7 @@ export function declareKeys(program: Command): void {
         .argParser(positive)
         .conflicts(['prefix', 'limit']),
     )
-    .addHelpText(
-      'after',
-      '\nA pipe gets the exact bytes of a value. In a key, \\xNN stands for one byte.',
-    )
+    .addHelpText('after', '\nA pipe gets the exact bytes of a value.')
     .action(async (key: string, flags: KeyOptions & { prefix?: true }) => {
       const { printKey, printKeys } = await loadKeyCommands();
       await (flags.prefix ? printKeys : printKey)(key, flags);

@@ -1,7 +1,8 @@
 import { LockstepError } from '@lockstep/model';
 import { type Command, Option as Flag, InvalidArgumentError } from 'commander';
-import type { RedisAddress } from '../client/redis-member.ts';
-import { checkedName, isEtcdTtl } from './elect.ts';
+import type { LockFlags } from '../commands/locks/lock.ts';
+import { BOTH_LOCKS, checkedName, endpointsOption, isEtcdTtl, sourcesOf } from './elect.ts';
+import { withNames } from './names.ts';
 import { repeatable } from './repeated-flags.ts';
 import {
   type AdminFlags,
@@ -30,21 +31,16 @@ If the lock cannot be renewed, the command and its children get SIGTERM and then
 lease can have ended. The exit code is the command's, or 128 + its signal, or 75 when --wait ran
 out, or 76 when the lock was lost.
 
-With --endpoints, --ttl is 1s to 24h, and --user and --password name an etcd user.
+${BOTH_LOCKS}
+With --endpoints alone, --ttl is 1s to 24h, and --user and --password name an etcd user.
 A tenant logs in with --secret-file or LOCKSTEP_SECRET, and begins the name with TENANT/.`,
     )
     .passThroughOptions()
-    .addOption(
-      // It has no default, so LOCKSTEP_ENDPOINTS cannot move a script to another lock.
-      new Flag(
-        '--endpoints <host:port,…>',
-        'Take the etcd lock at these addresses, as the Node.js and Python clients do. ' +
-          'Without this flag, the lock is a Redis key.',
-      ).conflicts(['redis', 'db']),
-    )
+    .addOption(endpointsOption())
     .addOption(redisOption())
     .option('--user <name>', 'Redis ACL user. Defaults to the default user.')
     .addOption(passwordOption())
+    .option('--etcd-user <name>', 'etcd user, whose password is in LOCKSTEP_ETCD_PASSWORD.')
     .addOption(
       new Flag(
         '--ttl <duration>',
@@ -58,51 +54,29 @@ A tenant logs in with --secret-file or LOCKSTEP_SECRET, and begins the name with
         .argParser(durationOf)
         .default(0),
     )
-    .option('--db <n>', 'Redis database number.', wholeNumber(0, 15), 0)
-    .action(
-      async (
-        name: string,
-        command: string[],
-        flags: {
-          endpoints?: string;
-          redis: RedisAddress[];
-          user?: string;
-          password?: string;
-          ttl: number;
-          wait: number;
-          db: number;
-        },
-      ) => {
-        // A leading `--` is our separator, not part of the command.
-        const words = command[0] === '--' ? command.slice(1) : command;
-        if (words === command && command[0]?.startsWith('-')) {
-          throw new LockstepError('INVALID_OPTION', 'lock', `'${command[0]}'`, OPTIONS_FIRST);
-        }
-        const { endpoints, ttl } = flags;
-        if (endpoints !== undefined) {
-          const why = 'with --endpoints it accepts 1s to 24h';
-          if (!isEtcdTtl(ttl)) throw new LockstepError('INVALID_OPTION', '--ttl', `${ttl}ms`, why);
-          const { runUnderEtcdLock } = await import('../commands/locks/etcd-lock/lock.ts');
-          process.exit(await runUnderEtcdLock(checkedName(name), words, { ...flags, endpoints }));
-        }
-        const { runLocked } = await import('../commands/locks/lock.ts');
-        const { tenantSecretSource } = await import('../client/credentials.ts');
-        const code = await runLocked(name, words, {
-          addresses: flags.redis,
-          user: flags.user,
-          password:
-            flags.password ?? tenantSecretSource() ?? process.env.LOCKSTEP_REDIS_PASSWORD ?? '',
-          ttlMs: flags.ttl,
-          waitMs: flags.wait,
-          database: flags.db,
-        });
-        // Timers of a lease that has ended would keep the process alive.
-        process.exit(code);
-      },
-    );
+    .addOption(
+      new Flag('--db <n>', 'Redis database number. Any but 0 takes only the Redis lock.')
+        .argParser(wholeNumber(0, 15))
+        .default(0)
+        .conflicts('endpoints'),
+    )
+    .action(async (name: string, command: string[], flags: LockFlags, self: Command) => {
+      // A leading `--` is our separator, not part of the command.
+      const words = command[0] === '--' ? command.slice(1) : command;
+      if (words === command && command[0]?.startsWith('-')) {
+        throw new LockstepError('INVALID_OPTION', 'lock', `'${command[0]}'`, OPTIONS_FIRST);
+      }
+      const sources = sourcesOf(self);
+      if (sources.endpoints === 'cli' && !isEtcdTtl(flags.ttl)) {
+        const why = 'with --endpoints it accepts 1s to 24h';
+        throw new LockstepError('INVALID_OPTION', '--ttl', `${flags.ttl}ms`, why);
+      }
+      const { runLocked } = await import('../commands/locks/lock.ts');
+      // Timers of a lease that has ended would keep the process alive.
+      process.exit(await runLocked(checkedName(name), words, { ...flags, sources }));
+    });
 
-  program
-    .command('locks [prefix]')
+  withNames(program.command('locks [prefix]'))
     .description('List the locks of all protocols with holder, token, remaining lease and waiters.')
     .addOption(adminOption())
     .option('--all', 'Also list plain keys that merely have a TTL. JSON always lists them.')
@@ -116,8 +90,7 @@ A tenant logs in with --secret-file or LOCKSTEP_SECRET, and begins the name with
       },
     );
 
-  program
-    .command('inspect <name>')
+  withNames(program.command('inspect <name>'), { argument: 'lock' })
     .description('Show the holders, the queue and the recent history of a lock.')
     .addOption(adminOption())
     .addOption(repeatable(protocolOption('Protocol of the lock. Defaults to all.')))
@@ -127,8 +100,7 @@ A tenant logs in with --secret-file or LOCKSTEP_SECRET, and begins the name with
       await inspectLock(admin, name, protocol, json === true);
     });
 
-  program
-    .command('unlock <name>')
+  withNames(program.command('unlock <name>'), { argument: 'lock' })
     .description('Take a lock from its holder. The first waiter gets it with a higher token.')
     .addOption(adminOption())
     .option(

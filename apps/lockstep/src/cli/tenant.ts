@@ -3,6 +3,7 @@ import { type Command, InvalidArgumentError } from 'commander';
 import type { AuthFlags } from '../commands/tenants/auth.ts';
 import { parseWholeNumber } from '../settings/option-value.ts';
 import { PROTOCOLS } from '../settings/options.ts';
+import { withNames } from './names.ts';
 import { type AdminFlags, adminOption, outputOption, reasonOption } from './shared-flags.ts';
 import { wholeNumber } from './values.ts';
 
@@ -88,7 +89,8 @@ export function declareTenant(program: Command): void {
     .command('tenant')
     .description('Give each team its own names, secret and quota in all protocols.');
 
-  withLimits(below(tenant, 'add <name>', 'Add a tenant that owns NAME/…, and print its secret.'))
+  const add = below(tenant, 'add <name>', 'Add a tenant that owns NAME/…, and print its secret.');
+  withNames(withLimits(add), { argument: 'none', options: ['prefix', 'readPrefix'] })
     .option('--prefix <protocol=prefix>', OWN, prefixes)
     .option('--read-prefix <protocol=prefix>', READ, prefixes)
     .option(
@@ -112,7 +114,8 @@ export function declareTenant(program: Command): void {
   );
 
   const set = below(tenant, 'set <name>', "Change a tenant's limits, prefixes or certificates.");
-  withLimits(set)
+  const options = ['addPrefix', 'addReadPrefix', 'removePrefix'];
+  withNames(withLimits(set), { argument: 'none', options })
     .option('--add-prefix <protocol=prefix>', OWN, prefixes)
     .option('--add-read-prefix <protocol=prefix>', READ, prefixes)
     .option(

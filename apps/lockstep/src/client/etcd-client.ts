@@ -4,8 +4,8 @@ import { memberSecurity, tenantSecretSource } from './credentials.ts';
 
 export interface EtcdFlags {
   readonly endpoints: string;
-  readonly user?: string;
-  readonly password?: string;
+  readonly user?: string | undefined;
+  readonly password?: string | undefined;
 }
 
 export async function connectWith({ endpoints, user, password }: EtcdFlags): Promise<Client> {

@@ -26,9 +26,7 @@ export function formatMs(ms: number): string {
   return `${Math.floor(minutes / 60)} h ${minutes % 60} min`;
 }
 
-/** One word of a command that the user may paste into a shell. */
-export const shellWord = (text: string): string =>
-  /^[\w@%+=:,./-]+$/.test(text) ? text : `'${text.replaceAll("'", "'\\''")}'`;
+export { shellWord } from '@lockstep/model/internal/names';
 
 /**
  * Lets a command finish with its own exit code when its reader, such as `head`, has ended. Output

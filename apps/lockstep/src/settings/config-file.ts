@@ -13,7 +13,7 @@ import {
   type Scalar,
 } from 'yaml';
 import { OPTIONS, type Option } from './options.ts';
-import { expandHome, readTextFile } from './text-file.ts';
+import { expandHome, NO_SETTINGS, readTextFile } from './text-file.ts';
 
 /** The settings of a YAML file, by option name. */
 export interface ConfigFile {
@@ -21,6 +21,8 @@ export interface ConfigFile {
   readonly values: Readonly<Record<string, string>>;
   /** `file:line: key`, for errors. */
   readonly origins: Readonly<Record<string, string>>;
+  /** The keys without a value, each with its origin. */
+  readonly blanks: ReadonlyMap<string, string>;
   readonly warnings: readonly string[];
 }
 
@@ -82,9 +84,10 @@ export function readConfigFile(path: string): ConfigFile {
   }
   const values: Record<string, string> = {};
   const origins: Record<string, string> = {};
+  const blanks = new Map<string, string>();
   const warnings: string[] = [];
   const { contents } = document;
-  if (contents === null || isNull(contents)) return { values, origins, warnings };
+  if (contents === null || isNull(contents)) throw refusal(NO_SETTINGS);
   if (!isMap(contents)) throw refusal("accepts a YAML mapping: lines of the form 'key: value'");
 
   const read = ({ key, value }: Pair, nameOf = (name: string) => name): void => {
@@ -101,16 +104,18 @@ export function readConfigFile(path: string): ConfigFile {
     }
     if (isPassword(name)) warnings.push(...checkPassword(node, origin));
     // A key without a value is left at its default, as in etcd's sample file.
-    if (node === null || isNull(node)) return;
+    if (node === null || isNull(node)) return void blanks.set(name, origin);
     const items = isSeq(node) ? node.items.map((one) => resolve(one, document, origin)) : [node];
     if (!items.every(isScalar)) {
       throw refusalOfValue(origin, 'accepts one line of text or a list; check the indentation');
     }
     values[name] = items.map(asTyped).join(',');
     origins[name] = origin;
+    if (values[name].trim() === '') blanks.set(name, origin);
   };
   for (const pair of contents.items) read(pair);
-  return { values: withBaseDirectory(values, path), origins, warnings };
+  if (Object.keys(values).length === 0) throw refusal(NO_SETTINGS);
+  return { values: withBaseDirectory(values, path), origins, blanks, warnings };
 }
 
 /** With `base-dir`, relative paths start there instead of at the working directory. */

@@ -1,5 +1,5 @@
 import { LockstepError } from '@lockstep/model';
-import { readConfigFile } from './config-file.ts';
+import { type ConfigFile, readConfigFile } from './config-file.ts';
 import { ETCD_NAMES } from './etcd-flags.ts';
 import { variableOf } from './options.ts';
 import { resolveSettings, type Settings } from './settings.ts';
@@ -66,9 +66,21 @@ export function readServeSettings(
     isEtcdFile ||
     ETCD_VARIABLES.some((name) => environment[name]) ||
     Object.keys({ ...given, ...file?.values }).some((name) => ETCD_NAMES.includes(name));
+  // etcd's sample file leaves these keys blank.
+  if (file && !usesEtcdSettings) refuseBlanks(file, origins);
   if (isEtcdFile) warnings.push(...describeOverrides(path, origins));
   const sources = { zoo, zooPath, configPath: path, fileDataDirectories, usesEtcdSettings };
   return { settings, origins, ...sources, warnings };
+}
+
+/** A template with an unset variable would start an empty cluster of one beside the real one. */
+function refuseBlanks({ blanks }: ConfigFile, origins: ReadonlyMap<string, string>): void {
+  for (const name of ['data-dir', 'initial-cluster']) {
+    const origin = blanks.get(name);
+    if (origin === undefined || (origins.get(name) ?? origin) !== origin) continue;
+    const why = 'check what wrote the file, or remove the line to use the default';
+    throw new LockstepError('INVALID_OPTION', origin, 'an empty value', why);
+  }
 }
 
 /** A unit often sets variables that etcd ignored, because it reads nothing beside its file. */

@@ -4,6 +4,10 @@ import { homedir } from 'node:os';
 import { readSettingFile } from '@lockstep/listener/internal';
 import { LockstepError } from '@lockstep/model';
 
+/** With the defaults, the member would form a new cluster of one, and grant locks. */
+export const NO_SETTINGS =
+  'it has no settings. Check what wrote the file, or leave the flag out to use the defaults';
+
 /**
  * Expands a leading `~`, which no shell does in a file, a quoted variable or `--flag=~/x`. A path
  * that exists under a directory named `~` is kept, because a member's data may be in it.

@@ -1,10 +1,11 @@
 import { join } from 'node:path';
 import { enforceQuota, type ZookeeperServerOptions } from '@lockstep/adapter-zookeeper';
+import { LockstepError } from '@lockstep/model';
 import type { JaasRules } from './jaas.ts';
 import { JavaProperties } from './java-properties.ts';
 import type { Seeds } from './option-seeds.ts';
 import type { OptionName } from './options.ts';
-import { expandHome, readTextFile } from './text-file.ts';
+import { expandHome, NO_SETTINGS, readTextFile } from './text-file.ts';
 import { JAAS_KEY, NAME_JAAS, readAuthentication } from './zoo-authentication.ts';
 import { FRAME_BYTES_MAX, serverOptions } from './zoo-behaviour.ts';
 import { type Environment, findJvmOptions } from './zoo-jvm-options.ts';
@@ -47,6 +48,8 @@ const ALONE: Surroundings = { environment: {}, isGiven: () => false };
 /** Reads `zoo.cfg`, with the `myid` file of its data directory when it lists servers. */
 export function readZooCfg(path: string, surroundings = ALONE): ZooCfg {
   const file = new JavaProperties(path, readTextFile('--zoo-cfg', path), 'zookeeper.');
+  if (file.keys().length === 0)
+    throw new LockstepError('INVALID_OPTION', '--zoo-cfg', `'${path}'`, NO_SETTINGS);
   const dataDir = directoryOf(file, 'dataDir');
   const servers = readServers(file, dataDir ?? '.');
   const tls = readTls(file, surroundings.isGiven);

@@ -19,13 +19,17 @@ import type { PortMode } from '../wire/wire.ts';
 type Fields = readonly (readonly [name: string, value: string | number])[];
 type Section = (session: ClientSession) => Fields;
 
-const serverSection: Section = ({ server, mode }) => {
+const serverSection: Section = ({ server, mode, localAddress }) => {
   const uptime = Math.floor((server.clock.monotonicMs() - server.startedMs) / 1000);
-  const own = server.replica.state.members().find(({ id }) => id === server.replica.member);
+  const members = server.replica.state.members();
+  const own = members.find(({ id }) => id === server.replica.member);
   return [
     ['redis_version', server.replica.state.option(reportedVersion)],
     ['server_name', 'lockstep'],
     ['lockstep_version', own?.version ?? ''],
+    // From these two, `lockstep lock` learns where the client libraries take their locks.
+    ['lockstep_endpoints', members.flatMap(({ addresses }) => addresses.etcd || []).join(',')],
+    ['lockstep_local_address', localAddress],
     ['redis_mode', mode],
     ['os', 'any'],
     ['arch_bits', 64],

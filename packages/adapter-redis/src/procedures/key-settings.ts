@@ -77,8 +77,21 @@ export const settingReaders: ReadonlyMap<RedisKeyspace, SettingReader> = new Map
   Array.from({ length: DATABASES }, (_, db) => [keyspaceOf(db), readerOf(keyspaceOf(db))]),
 );
 
+/** The classic recipe stores its deadline, and takes an expired lock over with GETSET. */
+const DEADLINE = /^\d{10,}(\.\d+)?$/;
+
+/** A default that was set with NX and then overwritten is a setting. A lock would be deleted. */
+const lockDoubt: NonNullable<Settings['lockDoubt']> = (old, present) => {
+  if (present?.form === CLAIMED) return 'it was set with NX, and may be a lock that is held';
+  if (old?.form !== CLAIMED) return undefined;
+  const isLock =
+    present === undefined || DEADLINE.test(toByteString(old.value ?? new Uint8Array()));
+  return isLock ? 'it had been set with NX, and may be a lock whose holder has gone' : undefined;
+};
+
 export const settingsOf = (db: number): Settings => ({
   ...readerOf(keyspaceOf(db)),
+  lockDoubt,
   encode(writes, featureLevel = 0) {
     const commands = writes.flatMap(commandsOf);
     const recreated = writes.find(({ value, form }) => value !== undefined && form !== '');

@@ -1,6 +1,8 @@
 // The wording of what members and `doctor` report about bridges.
+
 import type { ByteString } from '@lockstep/model';
 import { SINCE } from '@lockstep/model/internal';
+import { commandLine } from '@lockstep/model/internal/names';
 import {
   Allowance,
   allowancesOf,
@@ -12,7 +14,7 @@ import {
 } from '@lockstep/state-machine';
 import type { Alarm } from '../api.ts';
 import { onceLevelRises } from '../feature-level.ts';
-import { excerpt, quoted } from './places.ts';
+import { excerpt, nameWord, quoted } from './places.ts';
 import { combined, type SpellingFault } from './spelling.ts';
 
 export const warning = (
@@ -47,7 +49,11 @@ export function crossingAlarm(state: StateView, name: ByteString, crossing: stri
     'Remove the bridge and add it again with --without PROTOCOL, or use only client certificates ' +
       '(docs/operations/security.md#bridges).',
   );
-  return allowable(alarm, state, `lockstep bridge allow ${quoted(name)} --cross-authentication`);
+  return allowable(
+    alarm,
+    state,
+    commandLine`lockstep bridge allow ${nameWord(name)} --cross-authentication`,
+  );
 }
 
 export function spellingAlarm(
@@ -62,7 +68,7 @@ export function spellingAlarm(
     `It keeps its places until you remove it. To add it again, ${fix}.`,
   );
   if (!mayBeMeant) return alarm;
-  return allowable(alarm, state, `lockstep bridge allow ${quoted(name)} --literal`);
+  return allowable(alarm, state, commandLine`lockstep bridge allow ${nameWord(name)} --literal`);
 }
 
 const OTHER_CLIENT =

@@ -1,8 +1,10 @@
 // The hint for a name that is held in several protocols, with the command that bridges it.
+
 import type { ByteString } from '@lockstep/model';
-import type { PlaceKind } from '@lockstep/state-machine';
+import { commandLine, type Word } from '@lockstep/model/internal/names';
+import { BRIDGE_LIMITS, type PlaceKind } from '@lockstep/state-machine';
 import type { BridgeFindings } from '../api.ts';
-import { excerpt, isPattern, protocolOf, quoted } from './places.ts';
+import { excerpt, isPattern, nameWord, protocolOf } from './places.ts';
 
 export type BridgeHint = NonNullable<BridgeFindings['hints']>[number];
 
@@ -21,14 +23,14 @@ const PYTHON_ETCD3 =
 const mayBePythonEtcd3 = ({ kind, location }: PlacedLock): boolean =>
   protocolOf(kind) === 'etcd' && location.startsWith('/locks/');
 
-function flagsOf(name: ByteString, { kind, location }: PlacedLock): string[] {
+function flagsOf(name: ByteString, { kind, location }: PlacedLock): Word[] {
   if (kind.defaultLocation?.(name) === location) return [];
   // `bridge add` drops the final slash of an etcd prefix.
   const slash = location.endsWith('/') && kind.form === 'queue' ? '/' : '';
   const flag = `--${protocolOf(kind)}`;
   const database = /\/(\d+)$/.exec(kind.name)?.[1];
-  const place = `${flag} ${quoted(location + (kind.suffix ?? slash))}`;
-  return database === undefined ? [place] : [place, `${flag}-db ${database}`];
+  const place = [flag, nameWord(location + (kind.suffix ?? slash))];
+  return database === undefined ? place : [...place, `${flag}-db ${database}`];
 }
 
 /** `locks` have one bare name, and each another protocol. */
@@ -36,13 +38,15 @@ export function hintFor(locks: readonly PlacedLock[]): BridgeHint | undefined {
   const name = bareName(locks[0]?.location ?? '');
   // A final star would bridge other locks too.
   if (locks.length < 2 || name === '' || isPattern(name)) return undefined;
-  const protocols = locks.map(({ kind }) => protocolOf(kind)).sort();
-  const flags = locks.flatMap((lock) => flagsOf(name, lock)).sort();
+  if (locks.some(({ location }) => location.length > BRIDGE_LIMITS.bytes)) return undefined;
+  const sorted = locks.toSorted((a, b) => (protocolOf(a.kind) < protocolOf(b.kind) ? -1 : 1));
+  const protocols = sorted.map(({ kind }) => protocolOf(kind));
+  const flags = sorted.flatMap((lock) => flagsOf(name, lock));
   const caveat = locks.some(mayBePythonEtcd3) ? PYTHON_ETCD3 : '';
   return {
     text:
       `The name ${excerpt(name)} is held in ${protocols.join(' and ')} at once. ${caveat}` +
       'If that is meant to be one lock, bridge it while at most one protocol uses it',
-    command: ['lockstep bridge add', quoted(name), ...flags].join(' '),
+    command: commandLine`lockstep bridge add ${[nameWord(name), ...flags]}`,
   };
 }

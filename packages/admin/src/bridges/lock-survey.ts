@@ -1,6 +1,8 @@
 // Looks for live locks that were probably meant to be bridged. It visits each lock once, and
 // keeps a bounded number of names.
+
 import type { ByteString, Sliced } from '@lockstep/model';
+import { WITH_ETCD_LOCK } from '@lockstep/model/internal';
 import { type Binding, BRIDGE_BINDINGS, bridgedLock, queuedNames } from '@lockstep/state-machine';
 import type { Alarm } from '../api.ts';
 import { BRIDGE } from '../locks/bridge-inspector.ts';
@@ -89,7 +91,7 @@ export function* surveyLocks(
     .sort((a, b) => a.held - b.held)
     .map(({ source }) => source);
   const isHeld = ({ source, key }: Held): boolean =>
-    source.lock(key, replica.state.time, false) !== undefined;
+    source.lock(key, replica.state.time, false)?.holder.endsWith(WITH_ETCD_LOCK) === false;
   const kindsByName = new Map([...kinds.values()].map((kind) => [kind.name, kind]));
   const names = new Map<ByteString, Held>();
   const misses = new Map<string, Alarm>();

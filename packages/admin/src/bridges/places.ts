@@ -1,4 +1,5 @@
 import type { ByteString } from '@lockstep/model';
+import { named, shownName, type Word } from '@lockstep/model/internal/names';
 import type { Replica } from '@lockstep/replica';
 import { keyText } from '@lockstep/replica';
 import {
@@ -38,15 +39,12 @@ export function* eachBinding(replica: Replica): Iterable<Binding> {
   }
 }
 
-/** Characters that are invisible, end a quotation, or would be read as a flag. */
-const UNPASTEABLE = /(?! )[\p{C}\p{Z}\p{Default_Ignorable_Code_Point}']|(?<=^| )-/gu;
+/** A name within a sentence. */
+export const quoted = (bytes: ByteString): string =>
+  `'${shownName(keyText(bytes)).replaceAll("'", '\\x27')}'`;
 
-/** In quotes, with `\xNN` escapes: safe in a terminal and a shell, and `lockstep` reads it back. */
-export function quoted(bytes: ByteString): string {
-  const escaped = (text: string): string =>
-    Buffer.from(text).toString('hex').replace(/../g, '\\x$&');
-  return `'${keyText(bytes).replace(UNPASTEABLE, escaped)}'`;
-}
+/** A name within a `commandLine`. */
+export const nameWord = (bytes: ByteString): Word => named(keyText(bytes));
 
 const SHOWN_BYTES_MAX = 200;
 

@@ -1,5 +1,6 @@
 import type { ByteString } from '@lockstep/model';
 import { SINCE } from '@lockstep/model/internal';
+import { commandLine } from '@lockstep/model/internal/names';
 import { caughtUp, keyBytes, keyText, type Replica, submitted } from '@lockstep/replica';
 import {
   Allowance,
@@ -18,7 +19,7 @@ import { onceLevelRises, requireLevel } from '../feature-level.ts';
 import { type ApiCall, ApiError, type ApiRoute } from '../route.ts';
 import { isLiteral, mayCross } from './alarms.ts';
 import type { BridgeMonitor } from './bridge-monitor.ts';
-import { placeKinds, placesText, protocolOf, quoted, starOf } from './places.ts';
+import { nameWord, placeKinds, placesText, protocolOf, quoted, starOf } from './places.ts';
 import { allowancesIn, placesOf, repeats } from './request.ts';
 import { errorOf, reviewBinding } from './review.ts';
 
@@ -116,10 +117,11 @@ export function bridgeRoutes(
     const places = placesOf(kinds, name, given);
     if (stored === undefined) return { name, places };
     if (repeats(kinds, stored, places)) return stored;
+    const remove = commandLine`lockstep bridge remove ${nameWord(name)}`;
     throw new ApiError(
       409,
       `${quoted(name)} is already bridged with other places: ${placesText(kinds, stored)}`,
-      `to change them, first run \`lockstep bridge remove ${quoted(name)}\``,
+      `to change them, first run \`${remove}\``,
     );
   }
 

@@ -1,6 +1,8 @@
 // Checks that a name or place binds the keys that it appears to. The checks run before a proposal,
 // and in `doctor` on stored bridges. Apply never runs them: it must accept old entries.
+
 import type { ByteString } from '@lockstep/model';
+import { commandLine } from '@lockstep/model/internal/names';
 import { keyBytes, keyText } from '@lockstep/replica';
 import {
   type Binding,
@@ -10,6 +12,7 @@ import {
 } from '@lockstep/state-machine';
 import {
   isPattern,
+  nameWord,
   type PlaceKinds,
   placeText,
   protocolOf,
@@ -91,7 +94,7 @@ export function spellingFaults(
   if (places.length > BRIDGE_LIMITS.places) return [];
   const ofName = isLiteral ? undefined : misspelledName(name);
   if (ofName !== undefined) {
-    const fix = ofName.instead ? `write ${quoted(ofName.instead)}` : 'correct the name';
+    const fix = ofName.instead ? `write ${toType(ofName.instead)}` : 'correct the name';
     return [{ cause: `the name ${quoted(name)}: ${ofName.why}`, fix, mayBeMeant: true }];
   }
   return places.flatMap((place) => {
@@ -104,10 +107,14 @@ export function spellingFaults(
     const fix =
       stemOf(instead) === ''
         ? `name another place with ${flag}, or pass --without ${protocolOf(kind)}`
-        : `write ${flag} ${quoted(instead + (kind.suffix ?? ''))}`;
+        : `write ${flag} ${toType(instead + (kind.suffix ?? ''))}`;
     return { cause: `${placeText(kinds, name, place)}: ${why}`, fix, mayBeMeant };
   });
 }
+
+/** A name as it must be typed. Within a sentence, it has quotes even if the shell needs none. */
+const toType = (bytes: ByteString): string =>
+  commandLine`${nameWord(bytes)}`.replace(/^[^']+$/, "'$&'");
 
 /** Finds nested places. Clients of the upper place would also wait for the lower place's keys. */
 export class Nesting {

@@ -204,6 +204,7 @@ export async function planRollback(
   const [leftAlone, unrestored]: [string[], string[]] = [[], []];
   const [puts, deletes]: [SettingWrite[], SettingWrite[]] = [[], []];
   const deletedChildren = new Map<ByteString, number>();
+  const possibleLocks: [key: ByteString, reason: string][] = [];
   let bytes = 0;
   // Children come before their parents.
   for (const key of [...formers.keys()].sort().reverse()) {
@@ -219,6 +220,11 @@ export async function planRollback(
       continue;
     }
     if (isAsBefore(old, present)) continue;
+    const doubt = store.settings!.lockDoubt?.(old, present);
+    if (doubt !== undefined) {
+      possibleLocks.unshift([key, doubt]);
+      continue;
+    }
     const ifRevision = present?.modRevision ?? 0;
     bytes += sizeOf(present);
     if (differences.size === KEYS_MAX || bytes > BYTES_MAX) throw tooLarge();
@@ -230,7 +236,7 @@ export async function planRollback(
       deletedChildren.set(parent, (deletedChildren.get(parent) ?? 0) + 1);
     }
   }
-  const blocked = obstaclesOf(state, store, read, puts);
+  const blocked = new Map([...possibleLocks, ...obstaclesOf(state, store, read, puts)]);
   const obstacles = [...blocked].map(([key, reason]) => ({ key: keyText(key), reason }));
   for (const list of [leftAlone, unrestored])
     list.reverse().push(...obstacles.map(({ key }) => key));

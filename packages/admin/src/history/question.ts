@@ -5,7 +5,7 @@ import { keyBytes, keyText } from '@lockstep/replica';
 import { TENANTS } from '@lockstep/tenants/internal';
 import { addressOf } from '../clients/identity.ts';
 import type { LockMonitor } from '../locks/lock-monitor.ts';
-import { requireSource } from '../locks/lock-query.ts';
+import { asListed, requireSource } from '../locks/lock-query.ts';
 import type { LockReader } from '../locks/lock-reader.ts';
 import { wholeNumber } from '../replica-calls.ts';
 import { type ApiCall, ApiError, passesAcls } from '../route.ts';
@@ -92,7 +92,7 @@ export function questionOf(monitor: LockMonitor, call: ApiCall): Question {
         : Object.fromEntries(
             sources.map((one) => [
               one.protocol,
-              [prefix, (monitor.homeOf(tenant, one) ?? '') + prefix],
+              [prefix, (monitor.homeOf(tenant, one) ?? '') + prefix].map(asListed),
             ]),
           ),
     protocol,

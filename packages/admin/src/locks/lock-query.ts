@@ -1,3 +1,4 @@
+import { keyBytes, keyText } from '@lockstep/replica';
 import { type ApiCall, ApiError } from '../route.ts';
 import type { TenantCaller } from '../tenants/tenant-scope.ts';
 import type { LockMonitor } from './lock-monitor.ts';
@@ -12,12 +13,15 @@ export interface LockFilter {
   readonly reader: LockReader;
 }
 
+/** Prefixes are compared as text, and a caller may write any byte as `\xNN`. */
+export const asListed = (name: string): string => keyText(keyBytes(name));
+
 export function filterOf(call: ApiCall): LockFilter {
   const { query, tenant } = call;
   const all = query.get('all') ?? '';
   if (!['', '0', '1', 'false', 'true'].includes(all)) throw new ApiError(400, 'all must be 0 or 1');
   return {
-    prefix: query.get('prefix') ?? '',
+    prefix: asListed(query.get('prefix') ?? ''),
     all: all === '1' || all === 'true',
     tenant,
     reader: lockReaderOf(call),

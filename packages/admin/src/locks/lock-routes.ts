@@ -9,6 +9,7 @@ import { type ApiCall, ApiError, type ApiRoute } from '../route.ts';
 import { sendHeaders, sendSliced } from '../send.ts';
 import { ownClients } from '../tenants/tenant-scope.ts';
 import type { WaitMonitor } from '../waits/wait-monitor.ts';
+import { wholeName } from './abbreviation.ts';
 import { withHolderClients } from './holder-clients.ts';
 import type { LockMonitor } from './lock-monitor.ts';
 import { filterOf, type LockFilter, requireSource } from './lock-query.ts';
@@ -71,10 +72,11 @@ async function detail(
 ): Promise<LockDetail> {
   const { query, tenant } = call;
   const source = requireSource(monitor, query.get('protocol'));
-  const name = query.get('name');
-  if (name === null) throw new ApiError(400, 'name is missing', 'add &name=NAME to the URL');
+  const given = query.get('name');
+  if (given === null) throw new ApiError(400, 'name is missing', 'add &name=NAME to the URL');
   const clusterMs = await caughtUp(monitor.replica);
   await monitor.loaded();
+  const name = await wholeName(monitor, call, given);
   const key = monitor.keyFor(tenant, source, name);
   const lock = { protocol: source.protocol, name, revision: monitor.replica.state.revision };
   // To a tenant, the locks of others look as if they had never been held.

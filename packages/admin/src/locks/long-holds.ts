@@ -1,9 +1,11 @@
 // Finds locks that are held far longer than usual while other clients wait. That is how a leaked
 // renewal thread shows: the lease stays healthy, but nothing will release the lock.
+
 import type { ByteString } from '@lockstep/model';
 import { setBounded } from '@lockstep/model/internal';
 import type { Alarm } from '../api.ts';
 import { excerpt } from '../bridges/places.ts';
+import { inspectCommand } from './abbreviation.ts';
 import type { LockMonitor } from './lock-monitor.ts';
 import type { LockSource } from './lock-source.ts';
 
@@ -158,6 +160,6 @@ function alarmOf({ source, key, heldMs, usualMs }: LongHold, count: number): Ala
     remedy:
       'Check the holder. If it only renews the lock and no longer works, restart it or release ' +
       'the lock (docs/operations/troubleshooting.md).',
-    command: `lockstep inspect --protocol ${source.protocol} ${name}`,
+    command: inspectCommand(source, key),
   };
 }

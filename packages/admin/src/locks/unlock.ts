@@ -1,5 +1,5 @@
 import type { ByteString } from '@lockstep/model';
-import { SINCE } from '@lockstep/model/internal';
+import { SINCE, WITH_ETCD_LOCK } from '@lockstep/model/internal';
 import { caughtUp } from '@lockstep/replica';
 import { levelHold } from '@lockstep/state-machine';
 import type { Lock, UnlockReply } from '../api.ts';
@@ -7,6 +7,7 @@ import { requireLevel } from '../feature-level.ts';
 import { wholeNumber } from '../replica-calls.ts';
 import { type ApiCall, ApiError } from '../route.ts';
 import { mayNotChange, submitAsCaller } from '../tenants/tenant-writes.ts';
+import { wholeName } from './abbreviation.ts';
 import { BY_TENANT } from './lock-log.ts';
 import type { LockMonitor } from './lock-monitor.ts';
 import { requireSource } from './lock-query.ts';
@@ -23,7 +24,7 @@ const conflict = (message: string): ApiError =>
  * remove a holder that got the lock after this member read it.
  */
 export async function unlock(monitor: LockMonitor, call: ApiCall): Promise<UnlockReply> {
-  const { name, token, reason, sources } = parseRequest(monitor, call.body);
+  const { name: given, token, reason, sources } = parseRequest(monitor, call.body);
   const { replica } = monitor;
   const clusterMs = await caughtUp(replica);
   await monitor.loaded();
@@ -34,10 +35,11 @@ export async function unlock(monitor: LockMonitor, call: ApiCall): Promise<Unloc
     throw new ApiError(409, 'unlock needs every member to have started with this release', hint);
   }
   const { tenant } = call;
+  const name = await wholeName(monitor, call, given);
   const visible = sources
     .map((source) => ({ source, key: monitor.keyFor(tenant, source, name) }))
     .filter(({ source, key }) => monitor.shows(tenant, source, key));
-  const { source, key, lock } = findHeld(visible, name, clusterMs);
+  const { source, key, lock } = findHeld(visible, name, token, clusterMs);
   if (tenant !== undefined) {
     if (!monitor.shows(tenant, source, key, 'write')) throw mayNotChange(tenant, 'this lock');
     if (lock.closed) throw mayNotChange(tenant, 'a lock-delay', 'wait, or ask an administrator');
@@ -104,6 +106,7 @@ function parseRequest(monitor: LockMonitor, body: ApiCall['body']) {
 function findHeld(
   candidates: readonly { source: LockSource; key: ByteString }[],
   name: string,
+  token: number | undefined,
   clusterMs: number,
 ): { source: LockSource; key: ByteString; lock: Lock } {
   const find = (withPlainKeys: boolean) =>
@@ -114,7 +117,13 @@ function findHeld(
         : { source, key, lock };
     });
   const locks = find(false);
-  const [first, ...others] = locks.length > 0 ? locks : find(true);
+  const held = locks.length > 0 ? locks : find(true);
+  // `lockstep lock` holds a name twice, and stops when it loses the etcd lock.
+  const isPair = held.some(({ lock }) => lock.holder.endsWith(WITH_ETCD_LOCK));
+  const meant = held.filter(({ lock }) =>
+    token === undefined ? !lock.holder.endsWith(WITH_ETCD_LOCK) : lock.token === token,
+  );
+  const [first, ...others] = isPair && meant.length > 0 ? meant : held;
   if (first === undefined) {
     throw new ApiError(404, `lock '${name}' is not held`, '`lockstep locks` lists the held locks');
   }

@@ -1,7 +1,8 @@
 // Alarms, metrics and `doctor`'s findings about tenants.
 
 import type { Clock } from '@lockstep/model';
-import { memberName, type Replica } from '@lockstep/replica';
+import { commandLine, named } from '@lockstep/model/internal/names';
+import { keyText, memberName, type Replica } from '@lockstep/replica';
 import type { StateView } from '@lockstep/state-machine';
 import {
   gateOf,
@@ -14,7 +15,7 @@ import {
 } from '@lockstep/tenants';
 import type { Metric } from 'prom-client';
 import type { Alarm, ClusterView, TenantFindings } from '../api.ts';
-import { excerpt, quoted } from '../bridges/places.ts';
+import { excerpt } from '../bridges/places.ts';
 import type { ApiRoute } from '../route.ts';
 import { scrapedNumbers } from '../scraped.ts';
 import { limitFindings, tenantAlarms } from './limits.ts';
@@ -103,6 +104,7 @@ function findingOf(member: string, refused: RefusedName, obstacle: string | unde
     return { ...finding, remedy: `${obstacle} ${change}.`, command: show };
   const remedy = `${change}, or add this prefix.`;
   // A last star would be taken for a wildcard.
-  const flag = quoted(`${protocol}=${prefix}`).replace(/\*'$/, "\\x2a'");
-  return { ...finding, remedy, command: `lockstep tenant set ${tenant} --add-prefix ${flag}` };
+  const flag = named(keyText(`${protocol}=${prefix}`).replace(/\*$/, '\\x2a'));
+  const command = commandLine`lockstep tenant set ${tenant} --add-prefix ${flag}`;
+  return { ...finding, remedy, command };
 }

@@ -139,7 +139,7 @@ function prefixesIn(state: StateView, body: Body, field: string): Prefix[] {
       throw new ApiError(400, `each of ${field} has a protocol, a prefix and optionally readOnly`);
     }
     if (text.endsWith('*')) {
-      const hint = 'leave the * out, or write it as \\x2a if it is part of the names';
+      const hint = 'leave the * out, or write it as \\x2a with --escaped if the names have it';
       throw new ApiError(400, `the prefix '${printable(text)}' ends with a wildcard`, hint);
     }
     const isTree = state.tenants!.spaces.some((one) => one.name === protocol && one.isTree);

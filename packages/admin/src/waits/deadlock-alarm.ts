@@ -2,6 +2,7 @@ import { keyBytes } from '@lockstep/replica';
 import type { Alarm } from '../api.ts';
 import { excerpt } from '../bridges/places.ts';
 import { addressOf } from '../clients/identity.ts';
+import { inspectCommand } from '../locks/abbreviation.ts';
 import type { AwaitedLock, Wait } from './wait-graph.ts';
 import type { Worker } from './workers.ts';
 
@@ -32,6 +33,6 @@ export function deadlockAlarm(cycle: readonly Wait[]): Alarm {
     remedy:
       'Restart one of these workers, or release one of the locks. Lockstep does neither by ' +
       'itself. To prevent it, take the locks in the same order everywhere.',
-    command: `lockstep inspect --protocol ${lock.source.protocol} ${nameOf(lock)}`,
+    command: inspectCommand(lock.source, lock.key),
   };
 }

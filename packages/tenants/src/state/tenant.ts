@@ -148,7 +148,7 @@ export class Tenant implements TenantRights {
    * For an error message: why a name is refused, and how to allow it. It has one line. A script can
    * store the text, so apply must pass its feature level.
    */
-  refusal(space: NameSpace, name: ByteString, featureLevel = SINCE.reservedNames): ByteString {
+  refusal(space: NameSpace, name: ByteString, featureLevel = SINCE.literalNames): ByteString {
     const shown = (text: ByteString): ByteString => asAscii(text.slice(0, SHOWN_BYTES_MAX));
     if (this.database !== undefined && space.lastDatabase !== undefined) {
       return `tenant ${this.name} has its keys in ${space.name}/${this.database}`;
@@ -161,7 +161,8 @@ export class Tenant implements TenantRights {
     if (prefix === undefined) return refused;
     const escaped = prefix.replace(/[^\w:/.-]/g, asEscape);
     const flag = `${space.name}=${escaped === prefix ? prefix : `'${escaped}'`}`;
-    const command = `lockstep tenant set ${this.name} --add-prefix ${flag}`;
+    const how = escaped !== prefix && featureLevel >= SINCE.literalNames ? ' --escaped' : '';
+    const command = `lockstep tenant set ${this.name} --add-prefix ${flag}${how}`;
     return `${refused}; an administrator can run: ${command}`;
   }
 }

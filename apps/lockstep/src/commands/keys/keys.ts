@@ -1,8 +1,10 @@
 // `get`, `put` and `del` for the keys of any protocol, through the admin port.
+
 import { isUtf8 } from 'node:buffer';
 import { buffer } from 'node:stream/consumers';
 import type { Bytes, KeyChangeReply, KeyList, KeyRecord } from '@lockstep/admin/api';
 import { LockstepError, printable } from '@lockstep/model';
+import { shownName } from '@lockstep/model/internal/names';
 import { askAny, pathWith, sendAny } from '../../client/admin-client.ts';
 import { printJson, printResult } from '../../client/output.ts';
 import { printTable } from '../../client/table.ts';
@@ -56,7 +58,7 @@ export async function printKeys(
     );
     for (const { key, record } of page.entries) {
       if (record !== undefined) keys.push(record);
-      else console.error(printable(`lockstep: an ACL hides '${key}' and its children`));
+      else console.error(printable(`lockstep: an ACL hides '${shownName(key)}' and its children`));
     }
     after = page.next;
   } while (after !== undefined && keys.length < most);
@@ -71,7 +73,7 @@ export async function printKeys(
 function keyRow({ key, value, modRevision, leaseMsLeft }: KeyRecord): string[] {
   const text = textOf(value);
   const shown = text.length > VALUE_SHOWN_MAX ? `${text.slice(0, VALUE_SHOWN_MAX)}…` : text;
-  return [key, shown, String(modRevision), formatLeft(leaseMsLeft)];
+  return [shownName(key), shown, String(modRevision), formatLeft(leaseMsLeft)];
 }
 
 export const textOf = (value: Bytes): string =>
@@ -85,7 +87,7 @@ export async function putKey(
 ): Promise<void> {
   const value = text === undefined ? await readValue() : { text };
   const reply = await change(key, { action: 'put', value }, options);
-  printResult(options.json, reply, `stored '${key}' at revision ${reply.revision}`);
+  printResult(options.json, reply, `stored '${shownName(key)}' at revision ${reply.revision}`);
 }
 
 async function readValue(): Promise<Bytes> {
@@ -94,14 +96,18 @@ async function readValue(): Promise<Bytes> {
     throw new LockstepError('INVALID_OPTION', 'put', 'a key without a value', why);
   }
   const bytes = await buffer(process.stdin);
+  if (bytes.length === 0) {
+    const why = "nothing was changed. To store an empty value, give '' after the key";
+    throw new LockstepError('INVALID_OPTION', 'put', 'empty standard input', why);
+  }
   return isUtf8(bytes) ? { text: bytes.toString() } : { base64: bytes.toString('base64') };
 }
 
 export async function deleteKey(key: string, options: ChangeOptions): Promise<void> {
   const reply = await change(key, { action: 'delete' }, options);
   const line = reply.changed
-    ? `deleted '${key}' at revision ${reply.revision}`
-    : `'${key}' does not exist`;
+    ? `deleted '${shownName(key)}' at revision ${reply.revision}`
+    : `'${shownName(key)}' does not exist`;
   printResult(options.json, reply, line);
 }
 

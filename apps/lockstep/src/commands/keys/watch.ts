@@ -1,6 +1,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { KeyEvent, ProtocolList } from '@lockstep/admin/api';
 import { printable } from '@lockstep/model';
+import { shownName } from '@lockstep/model/internal/names';
 import { askAny, askOptions, type Opened, openAny, pathWith } from '../../client/admin-client.ts';
 import { AdminFailure } from '../../client/admin-failure.ts';
 import { exitWhenOutputCloses, printResult } from '../../client/output.ts';
@@ -127,6 +128,8 @@ async function* eventsOf({ address, response }: Opened): AsyncGenerator<KeyEvent
 function describe(event: Exclude<KeyEvent, { type: 'start' | 'error' }>): string {
   const { revision } = event;
   if (event.type === 'put')
-    return `${revision} put ${event.record.key} = ${textOf(event.record.value)}`;
-  return event.type === 'delete' ? `${revision} delete ${event.key}` : `${revision} clear`;
+    return `${revision} put ${shownName(event.record.key)} = ${textOf(event.record.value)}`;
+  return event.type === 'delete'
+    ? `${revision} delete ${shownName(event.key)}`
+    : `${revision} clear`;
 }

@@ -1,6 +1,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Bridge, BridgeChange, BridgeChangeReply, BridgeList } from '@lockstep/admin/api';
 import { printable } from '@lockstep/model';
+import { commandLine, named, shownName } from '@lockstep/model/internal/names';
 import { askAny, sendAny } from '../../client/admin-client.ts';
 import { AdminFailure } from '../../client/admin-failure.ts';
 import { printJson, shellWord } from '../../client/output.ts';
@@ -25,7 +26,9 @@ function allowedText({ crossAuthentication, literal }: Bridge): string {
 function placesText({ name, places }: Bridge): string {
   const star = name.endsWith('*') ? '*' : '';
   return places
-    .map(({ protocol, location, suffix = '' }) => `${protocol} ${location}${star}${suffix}`)
+    .map(
+      ({ protocol, location, suffix = '' }) => `${protocol} ${shownName(location)}${star}${suffix}`,
+    )
     .join(', ');
 }
 
@@ -35,7 +38,11 @@ export async function printBridges({ admin, json }: BridgeFlags): Promise<void> 
   else if (list.bridges.length === 0) console.log('no lock is bridged; see `lockstep bridge add`');
   else {
     const columns = list.bridges.some(allowedText) ? 3 : 2;
-    const rows = list.bridges.map((one) => [one.name, placesText(one), allowedText(one)]);
+    const rows = list.bridges.map((one) => [
+      shownName(one.name),
+      placesText(one),
+      allowedText(one),
+    ]);
     printTable(
       ['name', 'places', 'allowed'].slice(0, columns),
       rows.map((row) => row.slice(0, columns)),
@@ -75,7 +82,8 @@ function replyLines(change: BridgeChange, reply: BridgeChangeReply): string[] {
     `${bridge.name} is ${changed ? '' : 'already '}bridged: ${placesText(bridge)}`,
     ...(keys.length > 0 ? [`Clients must use exactly these names${rest}:`] : []),
     ...keys.map(
-      ({ protocol, what, key }) => `  ${`${protocol} ${what}`.padEnd(25)} ${shellWord(key)}`,
+      ({ protocol, what, key }) =>
+        `  ${`${protocol} ${what}`.padEnd(25)} ${shellWord(shownName(key))}`,
     ),
     ...omitted.map(({ protocol }) => `Left out: ${protocol}. Its clients do not share this lock.`),
   ];
@@ -87,11 +95,13 @@ function warningsOf(change: BridgeChange, { warnings }: BridgeChangeReply): read
     return ['This member runs an older release, which checks neither spelling nor authentication.'];
   }
   // etcd's own examples end a lock's name with a slash, and its clients then add another.
-  const prefixes = (change.places ?? []).flatMap(({ protocol, location }) =>
-    protocol === 'etcd' && !change.name.endsWith('*') && /[^/]\/$/.test(location ?? '')
-      ? `--etcd names the prefix of the keys. If clients pass ${shellWord(location!)} as the ` +
-        `lock's name, bridge ${shellWord(`${location}/`)} instead.`
-      : [],
-  );
+  const prefixes = (change.places ?? []).flatMap(({ protocol, location }) => {
+    if (protocol !== 'etcd' || change.name.endsWith('*') || !location?.match(/[^/]\/$/)) return [];
+    const instead = commandLine`${named(`${location}/`)}`;
+    return (
+      `--etcd names the prefix of the keys. If clients pass ${shellWord(shownName(location))} ` +
+      `as the lock's name, bridge ${instead} instead.`
+    );
+  });
   return [...warnings, ...prefixes];
 }

@@ -5,21 +5,26 @@ import { printable } from '@lockstep/model';
 import { connectWith, type EtcdFlags } from '../../client/etcd-client.ts';
 import { printJson } from '../../client/output.ts';
 import { EXIT_CODES } from '../../exit-code.ts';
-import { reportFailedReleases } from './etcd-lock/failed-release.ts';
-import { HeldJob, marginOf } from './etcd-lock/held-job.ts';
+import { HeldJob } from './hold/held-job.ts';
+import { Locker } from './hold/locker.ts';
+import { choosePorts, type PortFlags } from './hold/ports.ts';
+import { RedisOutage } from './hold/redis-hold.ts';
 import { catchSignals, exitCodeFor } from './job/job.ts';
 import { checkProcessControl } from './job/process-tree.ts';
 
-export interface ElectFlags extends EtcdFlags {
+const RETRY_MS = 1000;
+
+export interface ElectFlags extends PortFlags {
   readonly ttl: number;
   readonly value?: string;
   readonly once?: true;
 }
 
-const FULL_PAUSE_MS = 1000;
-
-const isFull = (error: unknown): error is RefusedError =>
-  error instanceof RefusedError && error.message.includes('database space exceeded');
+/** In the words of the etcd port, or of the Redis port. */
+const isFull = (error: Error): boolean =>
+  error instanceof RefusedError
+    ? error.message.includes('database space exceeded')
+    : error.message.startsWith('OOM');
 
 const say = (text: string): void => console.error(`lockstep elect: ${printable(text)}`);
 
@@ -31,28 +36,27 @@ export async function runElected(
 ): Promise<number> {
   const { ttl, value = `${hostname()}:${process.pid}` } = flags;
   checkProcessControl();
-  const client = await connectWith(flags);
-  reportFailedReleases(ttl, say);
+  const claim = { name, value, ttlMs: ttl, waitMs: 0, say };
+  const locker = await Locker.open(claim, await choosePorts(flags, 'etcd'));
   const interruption = new AbortController();
   const { signal } = interruption;
   let term: HeldJob | undefined;
   catchSignals((caught) => (term ? term.job.forward(caught) : interruption.abort(caught)));
-  const options = { ttl, margin: marginOf(ttl), signal };
   let wasFull = false;
   try {
     while (!signal.aborted) {
-      const leadership = await client.campaign(name, value, options).catch(async (error) => {
-        if (error instanceof UnreachableError) say(`${error.message} Still trying.`);
-        else if (isFull(error)) {
-          if (!wasFull) say(`${error.message}. Still trying.`);
-          wasFull = true;
-          await sleep(FULL_PAUSE_MS);
-        } else if (!signal.aborted) throw error;
+      const leadership = await locker.take(signal).catch(async (error) => {
+        if (signal.aborted) return;
+        const isOutage = error instanceof UnreachableError || error instanceof RedisOutage;
+        if (!isOutage && !isFull(error)) throw error;
+        if (isOutage || !wasFull) say(`${error.message.replace(/\.$/, '')}. Still trying.`);
+        wasFull = !isOutage;
+        await sleep(RETRY_MS);
       });
       if (!leadership) continue;
       wasFull = false;
       say(`leading '${name}' with token ${leadership.token}`);
-      term = new HeldJob(leadership, command, ttl, say);
+      term = new HeldJob(leadership, command, claim);
       const code = await term.run();
       const isLast = flags.once || term.job.wasAskedToStop;
       term = undefined;
@@ -61,7 +65,7 @@ export async function runElected(
     }
     return exitCodeFor(signal.reason);
   } finally {
-    await client.close();
+    await locker.close();
   }
 }
 

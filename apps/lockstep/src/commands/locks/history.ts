@@ -2,6 +2,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import type { History, Hold, HoldEnd } from '@lockstep/admin/api';
 import { mergeLeaderEvents } from '@lockstep/admin/internal';
 import { printable } from '@lockstep/model';
+import { shownName } from '@lockstep/model/internal/names';
 import { askAny, pathWith } from '../../client/admin-client.ts';
 import { exitWhenOutputCloses, formatMs, printJson } from '../../client/output.ts';
 import { addressOf, namesOf } from '../../client/who.ts';
@@ -170,7 +171,7 @@ function holdText(
   details: readonly unknown[],
 ): string {
   const who = identifier === undefined ? holder : `${identifier} (${holder})`;
-  return [`${ownName} (${protocol}): ${who}`, `token ${token}`, ...details]
+  return [`${shownName(ownName)} (${protocol}): ${who}`, `token ${token}`, ...details]
     .filter(Boolean)
     .join(', ');
 }

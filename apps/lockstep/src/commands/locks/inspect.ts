@@ -1,7 +1,8 @@
 import type { Contender, LockDetail, LockEvent, LockList, ProtocolList } from '@lockstep/admin/api';
 import { printable } from '@lockstep/model';
+import { abbreviated, commandLine, named, shownName } from '@lockstep/model/internal/names';
 import { askAny, pathWith } from '../../client/admin-client.ts';
-import { formatMs, printJson, shellWord } from '../../client/output.ts';
+import { formatMs, printJson } from '../../client/output.ts';
 import { suggested } from '../../client/suggested-command.ts';
 import { cut, printTable } from '../../client/table.ts';
 import { addressOf, CLIENT_COLUMN, warnOfMissing, whoText } from '../../client/who.ts';
@@ -71,7 +72,9 @@ function printDetail(lock: LockDetail, index: number): void {
   if (index > 0) console.log('');
   const state = holders.length === 0 ? 'has no holder' : 'is held';
   const outside = unqueued.length > 0 ? ` in its queue, and ${unqueued.length} outside` : '';
-  console.log(printable(`${protocol} lock '${name}' ${state}; ${waiters} waiting${outside}`));
+  console.log(
+    printable(`${protocol} lock '${shownName(name)}' ${state}; ${waiters} waiting${outside}`),
+  );
   const rows = [
     ...holders.map((one) => partyRow(one.uncertain ? 'may hold' : 'holds', one)),
     ...queue.map((one, i) => partyRow(one.uncertain ? 'may wait' : `waits (${i + 1})`, one)),
@@ -98,9 +101,9 @@ function printDetail(lock: LockDetail, index: number): void {
     );
   const token = holders[0]?.token;
   if (token === undefined) return;
-  const words = /(^| )-/.test(name) ? `-- ${shellWord(name)}` : shellWord(name);
-  const unlock = suggested(`lockstep unlock --protocol ${protocol} --token ${token} ${words}`);
-  console.log(printable(`To release it: ${unlock}`));
+  const word = named(abbreviated(name));
+  const unlock = commandLine`lockstep unlock --protocol ${protocol} --token ${token} ${word}`;
+  console.log(printable(`To release it: ${suggested(unlock)}`));
 }
 
 function partyRow(

@@ -2,6 +2,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import type { ForwardingView } from '@lockstep/adapter-redis';
 import type { Contender, Lock, LockDetail, LockList } from '@lockstep/admin/api';
 import { printable } from '@lockstep/model';
+import { shownName } from '@lockstep/model/internal/names';
 import type { LockRow } from '@lockstep/state-machine';
 import { askAny, askLocks, pathWith } from '../../client/admin-client.ts';
 import { AdminFailure } from '../../client/admin-failure.ts';
@@ -109,9 +110,10 @@ async function readRows(
   { prefix = '' }: LockFilter,
 ): Promise<LockRow[]> {
   const { locks } = await askLocks(addresses);
-  return locks.filter(
-    ({ name, ownName }: LockRow & { ownName?: string }) =>
-      name.startsWith(prefix) || ownName?.startsWith(prefix),
+  return locks.filter(({ name, ownName }: LockRow & { ownName?: string }) =>
+    [name, ownName ?? name].some(
+      (one) => one.startsWith(prefix) || shownName(one).startsWith(prefix),
+    ),
   );
 }
 
@@ -174,7 +176,15 @@ function linesOf(lock: ListedLock): string[][] {
       ? ['', closed ? '(closed)' : '(none)']
       : [String(lock.token), lock.holder];
   return [
-    [name, protocol, token, holder, formatLeft(lock.leaseMsLeft), String(waiters), whoText(lock)],
+    [
+      shownName(name),
+      protocol,
+      token,
+      holder,
+      formatLeft(lock.leaseMsLeft),
+      String(waiters),
+      whoText(lock),
+    ],
     ...(lock.blockedBy ? [['  blocked by', '', '', lock.blockedBy, '', '', '']] : []),
     ...sharers.map((one) => below(one.uncertain ? 'may hold' : 'holds too', one)),
     ...queue.slice(0, WAITERS_SHOWN).map((one) => below(one.uncertain ? 'may wait' : 'waits', one)),

@@ -2,11 +2,12 @@
 // TTL, lease or session, such a key looks like a setting, so the lock commands do not count it as
 // held. If its worker dies, it stays for ever. The commands therefore name any key that has the
 // lock's name, and leave the decision to the operator.
+
 import type { KeyRecord, LockDetail, ProtocolList } from '@lockstep/admin/api';
 import { printable } from '@lockstep/model';
+import { commandLine, named } from '@lockstep/model/internal/names';
 import { askAny, pathWith } from '../../client/admin-client.ts';
 import { AdminFailure } from '../../client/admin-failure.ts';
-import { shellWord } from '../../client/output.ts';
 import { suggested } from '../../client/suggested-command.ts';
 
 const VALUE_SHOWN_MAX = 80;
@@ -37,7 +38,7 @@ export async function findPlainKeys(
     const record = await readKey(addresses, store, key);
     if (record === undefined) return [];
     const lock = `${database}:${key}`;
-    const inspect = quoted(`lockstep inspect ${operand(lock)}`);
+    const inspect = quoted(commandLine`lockstep inspect ${named(lock)}`);
     const advice =
       partOf !== undefined && (await isHeld(addresses, partOf, lock))
         ? `The ${store} key '${key}' is held as the lock '${lock}': ${inspect}`
@@ -85,19 +86,16 @@ function adviceFor(protocol: string, record: KeyRecord): string {
   const shown = text.length > VALUE_SHOWN_MAX ? `${text.slice(0, VALUE_SHOWN_MAX)}…` : text;
   const exists = `The ${protocol} key '${key}' exists, with the value '${shown}'.`;
   if (Number(facts.children) > 0) {
-    const children = operand(`${key}/`);
-    const list = quoted(`lockstep get --protocol ${protocol} --prefix ${children}`);
+    const children = named(`${key}/`);
+    const list = quoted(commandLine`lockstep get --protocol ${protocol} --prefix ${children}`);
     return `${exists} If your program uses its children as a lock, list them: ${list}`;
   }
   // The revision spares a worker that has created the key again in the meantime.
   const remove = quoted(
-    `lockstep del --protocol ${protocol} --if-revision ${modRevision} ${operand(key)}`,
+    commandLine`lockstep del --protocol ${protocol} --if-revision ${modRevision} ${named(key)}`,
   );
   const step = 'If your program uses this key as a lock, stop its holder and free it';
   return `${exists} ${step}: ${remove}`;
 }
 
 const quoted = (command: string): string => `\`${suggested(command)}\``;
-
-/** A name that begins with a dash must not be read as a flag. */
-const operand = (name: string): string => (/(^| )-/.test(name) ? '-- ' : '') + shellWord(name);

@@ -1,5 +1,6 @@
 import type { SettingDifference, SettingValue } from '@lockstep/admin/api';
 import { printable } from '@lockstep/model';
+import { shownName } from '@lockstep/model/internal/names';
 import { structuredPatch } from 'diff';
 import { textOf } from '../keys.ts';
 
@@ -25,5 +26,5 @@ export function printDifference({ key, before, after }: SettingDifference): void
   const same = after?.value ? ' (same value)' : ' (value not kept)';
   const note = !before ? ' (created)' : !after ? ' (deleted)' : lines.length === 0 ? same : '';
   const indented = lines.map((line) => `    ${line[0]} ${line.slice(1).replace(/ $/, '\\x20')}`);
-  console.log([`  ${key}${note}`, ...indented].map(printable).join('\n'));
+  console.log([`  ${shownName(key)}${note}`, ...indented].map(printable).join('\n'));
 }

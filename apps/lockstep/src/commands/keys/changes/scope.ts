@@ -1,5 +1,5 @@
 import { printable } from '@lockstep/model';
-import { shellWord } from '../../../client/output.ts';
+import { commandLine, named } from '@lockstep/model/internal/names';
 import type { KeyOptions } from '../keys.ts';
 
 export interface ScopeFlags extends KeyOptions {
@@ -9,21 +9,10 @@ export interface ScopeFlags extends KeyOptions {
 /** Not --prefix, with which `/app` would include `/apple`. */
 export const FOLDER_HINT = 'For the keys in a folder, end the name with its / or :.';
 
-/** The member reads `\x09` in a name as that byte. It would not read `\t` as a tab. */
-const typable = (character: string): string =>
-  printable(character) === character
-    ? character
-    : Buffer.from(character).toString('hex').replace(/../g, '\\x$&');
-
 /** The last words of a suggested command that names these keys. */
 export function scopeWords(name: string, { protocol, prefix }: ScopeFlags): string {
-  const words = [
-    protocol && `--protocol ${protocol}`,
-    prefix && '--prefix',
-    /(^| )-/.test(name) && '--',
-    shellWord([...name].map(typable).join('')),
-  ];
-  return words.filter(Boolean).join(' ');
+  const flags = [protocol && `--protocol ${protocol}`, prefix && '--prefix'];
+  return commandLine`${flags.flatMap((flag) => flag || [])} ${named(name)}`;
 }
 
 export function warn({ warning }: { readonly warning?: string }): void {

@@ -1,5 +1,6 @@
 import type { TrackedList } from '@lockstep/admin/api';
 import { LockstepError } from '@lockstep/model';
+import { shownName } from '@lockstep/model/internal/names';
 import { askAny, sendAny } from '../../../client/admin-client.ts';
 import { printJson } from '../../../client/output.ts';
 import { printTable } from '../../../client/table.ts';
@@ -33,7 +34,7 @@ export async function track(given: string | undefined, flags: TrackFlags): Promi
       ['protocol', 'prefix', 'tracked since', 'revision'],
       tracked.map((one) => [
         one.protocol,
-        one.prefix || '*',
+        shownName(one.prefix) || '*',
         new Date(one.at).toISOString(),
         String(one.revision),
       ]),

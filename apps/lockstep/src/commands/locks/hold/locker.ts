@@ -1,0 +1,126 @@
+// Takes one name at the Redis port, the etcd port or both.
+//
+// With both, the order matters for the token. The Redis lock comes first, and the command gets the
+// etcd lock's token. Say Redis grants 10 and etcd then 12. Earlier Redis holders had less than 10,
+// and later ones are granted after our release. etcd's holders have their tokens in the order of
+// its queue. So 12 is above every earlier holder of either lock, and below every later one.
+
+import { randomUUID } from 'node:crypto';
+import { hostname } from 'node:os';
+import { type Client, type HoldOptions, UnreachableError } from '@lockstep/client';
+import { WITH_ETCD_LOCK } from '@lockstep/model/internal';
+import { monotonicMs } from '../../../client/deadline.ts';
+import { connectWith } from '../../../client/etcd-client.ts';
+import { holdInEtcd, reportFailedReleases } from './etcd-hold.ts';
+import { type Held, type Say, WaitOver } from './held.ts';
+import { onlyRedisAdvice, type Ports, type RedisPort } from './ports.ts';
+import { holdInRedis } from './redis-hold.ts';
+
+export interface Claim {
+  readonly name: string;
+  readonly ttlMs: number;
+  /** 0 is no limit. */
+  readonly waitMs: number;
+  /** For an election: what observers see as the leader. */
+  readonly value?: string;
+  readonly say: Say;
+}
+
+export interface OwnedHold extends Held {
+  readonly owner: string;
+}
+
+export class Locker {
+  readonly #claim: Claim;
+  readonly #redis: RedisPort | undefined;
+  readonly #etcd: Client | undefined;
+
+  private constructor(claim: Claim, redis: RedisPort | undefined, etcd: Client | undefined) {
+    this.#claim = claim;
+    this.#redis = redis;
+    this.#etcd = etcd;
+  }
+
+  static async open(claim: Claim, { redis, etcd }: Ports): Promise<Locker> {
+    reportFailedReleases(claim.ttlMs, claim.say);
+    const client = await (etcd && connectWith(etcd).catch((error) => explain(error, redis)));
+    if (redis === undefined) return new Locker(claim, undefined, client);
+    // Nested commands inherit the name, so that `doctor` takes them for one worker.
+    process.env.LOCKSTEP_WORKER ||= `${hostname()}:${process.pid}`;
+    return new Locker(claim, { ...redis, clientName: process.env.LOCKSTEP_WORKER }, client);
+  }
+
+  /** Throws `WaitOver` if the name is not free in time. */
+  async take(signal: AbortSignal): Promise<OwnedHold> {
+    const { name, waitMs } = this.#claim;
+    const endMs = monotonicMs() + (waitMs || Number.POSITIVE_INFINITY);
+    const mark = this.#redis && this.#etcd ? WITH_ETCD_LOCK : '';
+    do {
+      const owner = `${hostname()}:${process.pid}:${randomUUID()}${mark}`;
+      const held = await this.#attempt(owner, endMs, signal);
+      if (held !== undefined) return { ...held, owner };
+      signal.throwIfAborted();
+    } while (monotonicMs() < endMs);
+    throw new WaitOver(`'${name}' was not free within ${waitMs} ms`);
+  }
+
+  async close(): Promise<void> {
+    await this.#etcd?.close();
+  }
+
+  /** Returns undefined if the time ran out, or the Redis lock was lost while waiting for etcd's. */
+  async #attempt(owner: string, endMs: number, signal: AbortSignal): Promise<Held | undefined> {
+    const { name, ttlMs, value, say } = this.#claim;
+    if (this.#redis === undefined) return this.#takeInEtcd(endMs, signal);
+    const waitMs = Number.isFinite(endMs) ? Math.max(1, Math.ceil(endMs - monotonicMs())) : 0;
+    const first = await holdInRedis(name, owner, { ...this.#redis, ttlMs, waitMs }, signal, say);
+    if (first === undefined || this.#etcd === undefined) return first;
+
+    const waiting = AbortSignal.any([signal, first.signal]);
+    let held: Held | undefined;
+    try {
+      // A bridge makes the two one lock, so a second claim would wait for the first for ever.
+      // etcd then shows our Redis hold as its leader.
+      const ahead = await this.#etcd.leader(name, { signal: waiting });
+      const isBridged = ahead?.token === first.token && ahead.value.startsWith('redis');
+      if (!isBridged) held = together(first, await this.#takeInEtcd(endMs, waiting));
+      else if (value === undefined) held = first;
+      if (!isBridged || held !== undefined) return held;
+    } catch (error) {
+      return waiting.aborted ? undefined : explain(error, this.#redis);
+    } finally {
+      if (held === undefined) await first.release();
+    }
+    // Only an etcd key shows observers the leader's value, and lets them ask it to step down.
+    return this.#takeInEtcd(endMs, signal);
+  }
+
+  #takeInEtcd(endMs: number, signal: AbortSignal): Promise<Held | undefined> {
+    const { name, ttlMs, value } = this.#claim;
+    const client = this.#etcd!;
+    const take = (options: HoldOptions) =>
+      value === undefined ? client.lock(name, options) : client.campaign(name, value, options);
+    return holdInEtcd(take, ttlMs, endMs, signal);
+  }
+}
+
+function together(first: Held, second: Held | undefined): Held | undefined {
+  return (
+    second && {
+      token: second.token,
+      signal: AbortSignal.any([first.signal, second.signal]),
+      killAtMs: () => Math.min(first.killAtMs(), second.killAtMs()),
+      release: async () => void (await Promise.all([first.release(), second.release()])),
+    }
+  );
+}
+
+/** The user may not know that the command needs the etcd port too. */
+function explain(error: unknown, redis: RedisPort | undefined): never {
+  if (redis !== undefined && error instanceof Error) {
+    const cause = error.message.replace(/\.$/, '');
+    const other = error instanceof UnreachableError ? 'Set LOCKSTEP_ENDPOINTS' : 'Fix that';
+    error.message = `the etcd lock failed: ${cause}. ${other}, or ${onlyRedisAdvice(redis)}.`;
+  }
+  throw error;
+}

@@ -1,0 +1,81 @@
+// The lock that `LOCK ACQUIRE` and `SET NX` take.
+import { once } from 'node:events';
+import { setLongTimer } from '@lockstep/replica/node/ports';
+import { monotonicMs } from '../../../client/deadline.ts';
+import { LockLease, type LockOptions } from '../../../client/lock-lease.ts';
+import { isFinal } from '../../../client/redis-member.ts';
+import { MARGIN } from '../job/job.ts';
+import { graceOf, type Held, type Loss, type Say, WaitOver } from './held.ts';
+
+/** No member granted or refused the lock. A later attempt may succeed. */
+export class RedisOutage extends Error {}
+
+/** Returns undefined if the lock is not free within `options.waitMs`. */
+export async function holdInRedis(
+  name: string,
+  owner: string,
+  options: LockOptions,
+  signal: AbortSignal,
+  say: Say,
+): Promise<Held | undefined> {
+  const { ttlMs } = options;
+  const lease = new LockLease(name, owner, options);
+  if (!(await acquire(lease, signal))) {
+    if (lease.failures.length === 0) return undefined;
+    const failures = failuresOf(lease);
+    throw new WaitOver(`'${name}' could not be acquired within ${options.waitMs} ms${failures}`);
+  }
+
+  const loss = new AbortController();
+  const lose = (reason: Loss['reason'], why: string): void =>
+    loss.abort({ reason, message: `'${name}' is lost: ${why}` } satisfies Loss);
+  const killAtMs = (): number => lease.untilMs - ttlMs * MARGIN;
+  let cancel = (): void => undefined;
+  const renewed = (): void => {
+    cancel();
+    cancel = setLongTimer(killAtMs() - graceOf(ttlMs) - monotonicMs(), () =>
+      lose('unconfirmed', `no renewal was confirmed in time${failuresOf(lease)}`),
+    );
+  };
+  renewed();
+  lease.keep({ renewed, lost: () => lose('removed', 'it expired, or another client released it') });
+  async function release(): Promise<void> {
+    cancel();
+    if ((await lease.release()) || loss.signal.aborted) return;
+    say(`could not release '${name}'; it expires within ${ttlMs} ms`);
+  }
+  return { token: lease.token, signal: loss.signal, killAtMs, release };
+}
+
+/** Unless it returns true, it leaves neither a hold nor a place in the queue. */
+async function acquire(lease: LockLease, signal: AbortSignal): Promise<boolean> {
+  signal.throwIfAborted();
+  const settled = new AbortController();
+  let isHeld = false;
+  try {
+    const interrupted = once(signal, 'abort', { signal: settled.signal }).then(() => false);
+    isHeld = await Promise.race([lease.acquire(), interrupted]);
+    return isHeld;
+  } catch (error) {
+    if (isFinal(error)) throw new Error(withNextStep(error.message));
+    throw new RedisOutage((error as Error).message);
+  } finally {
+    settled.abort();
+    if (!isHeld) await lease.release();
+  }
+}
+
+const failuresOf = ({ failures }: LockLease): string =>
+  failures.length === 0 ? '' : ` (${failures.join('; ')})`;
+
+/** Adds what to do about a member's refusal. */
+export function withNextStep(message: string): string {
+  if (message.startsWith('NOAUTH')) {
+    return (
+      `${message.replace(/\.$/, '')}; give the Redis password in LOCKSTEP_REDIS_PASSWORD, ` +
+      "or a tenant's secret in LOCKSTEP_SECRET"
+    );
+  }
+  const tenant = /^NOPERM tenant (\S+) does not own .*'$/.exec(message)?.[1];
+  return tenant === undefined ? message : `${message}; begin the name with ${tenant}/`;
+}

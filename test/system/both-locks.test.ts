@@ -1,0 +1,169 @@
+// Without a flag, `lockstep lock` and `lockstep elect` exclude the libraries and the last release.
+import { spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { type Client, connect } from '@lockstep/client';
+import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
+import { Cluster, MAIN } from '../support/cluster.ts';
+import { previousBuild } from '../support/previous-build.ts';
+import { Redis } from '../support/redis.ts';
+import { Relay } from '../support/relay.ts';
+import { until } from '../support/until.ts';
+
+let cluster: Cluster;
+let client: Client;
+let redis: Redis;
+let ports: Cluster['members'][number]['ports'];
+let both: Record<string, string>;
+
+beforeAll(async () => {
+  cluster = await Cluster.start(1);
+  ({ ports } = await cluster.leader());
+  both = {
+    LOCKSTEP_ENDPOINTS: `127.0.0.1:${ports.etcd}`,
+    LOCKSTEP_REDIS: `127.0.0.1:${ports.redis}`,
+    LOCKSTEP_ADMIN: `127.0.0.1:${ports.admin}`,
+  };
+  client = await connect({ endpoints: both.LOCKSTEP_ENDPOINTS, timeout: 60_000, grace: 0 });
+  redis = await Redis.open(ports.redis);
+});
+afterAll(async () => {
+  redis?.close();
+  await client?.close();
+  await cluster?.stop();
+});
+
+function start(words: string[], variables = both, main = MAIN) {
+  const child = spawn(process.execPath, [main, ...words], {
+    env: { PATH: process.env.PATH, ...variables },
+  });
+  onTestFinished(() => void child.kill('SIGKILL'));
+  const run = {
+    child,
+    stdout: '',
+    stderr: '',
+    exit: once(child, 'close').then(([code]) => code),
+    async token() {
+      await until(
+        () => run.stdout.includes('\n'),
+        30_000,
+        () => run.stderr,
+      );
+      return Number(run.stdout);
+    },
+  };
+  child.stdout.on('data', (chunk) => (run.stdout += chunk));
+  child.stderr.on('data', (chunk) => (run.stderr += chunk));
+  return run;
+}
+
+/** Prints its token, and holds until its input ends. */
+const hold = (verb: string, name: string, variables = both, main = MAIN, ttl = '60s') =>
+  start([verb, '--ttl', ttl, name, 'sh', '-c', 'echo $LOCKSTEP_TOKEN; cat'], variables, main);
+
+async function someoneWaits(name: string) {
+  const waits = async (protocol: string) => {
+    const query = new URLSearchParams({ protocol, name });
+    const response = await fetch(`http://${both.LOCKSTEP_ADMIN}/api/lock?${query}`);
+    return ((await response.json()) as { waiters: number }).waiters > 0;
+  };
+  await until(async () => (await waits('etcd')) || waits('redis'), 30_000);
+}
+
+describe.runIf(process.platform === 'linux').each(['lock', 'elect'])('lockstep %s', (verb) => {
+  it.each([
+    ['both variables', () => both],
+    ['LOCKSTEP_REDIS alone', () => ({ LOCKSTEP_REDIS: both.LOCKSTEP_REDIS! })],
+  ])('with %s takes turns with a library, under rising tokens', async (what, variables) => {
+    const name = `${verb} ${what}`;
+    const before = await client.lock(name, { ttl: 120_000 });
+    const run = hold(verb, name, variables());
+    await someoneWaits(name);
+    const after = client.lock(name, { ttl: 120_000 });
+    expect(run.stdout).toBe('');
+    await before.release();
+    const token = await run.token();
+    expect((await client.leader(name))?.token).toBe(token);
+    expect(await redis.call('SET', name, 'other', 'NX')).toBeNull();
+    run.child.stdin.end();
+    expect([await run.exit, await redis.call('EXISTS', name)]).toEqual([0, 0]);
+    expect([before.token < token, token < (await after).token]).toEqual([true, true]);
+  });
+
+  const { main: previous } = previousBuild();
+  it.runIf(previous).each(['lock', 'elect'])(
+    "takes turns with the last release's %s",
+    async (old) => {
+      const name = `${verb} beside ${old}`;
+      const tokens: number[] = [];
+      let holder = hold(old, name, both, previous);
+      for (const next of [() => hold(verb, name), () => hold(old, name, both, previous)]) {
+        tokens.push(await holder.token());
+        const waiter = next();
+        await someoneWaits(name);
+        expect(waiter.stdout).toBe('');
+        holder.child.stdin.end();
+        holder = waiter;
+      }
+      tokens.push(await holder.token());
+      holder.child.stdin.end();
+      expect(tokens).toEqual([...new Set(tokens)].sort((a, b) => a - b));
+    },
+  );
+
+  it('does not wait for itself at a bridged lock', async () => {
+    const name = `bridged-${verb}`;
+    expect(await start(['bridge', 'add', name]).exit).toBe(0);
+    const run = hold(verb, name);
+    expect(await run.token()).toBe((await client.leader(name))?.token);
+    if (verb === 'elect') expect((await client.leader(name))?.value).toContain(`:${run.child.pid}`);
+    run.child.stdin.end();
+    expect(await run.exit).toBe(0);
+  });
+});
+
+describe.runIf(process.platform === 'linux')('lockstep lock with both locks', () => {
+  it.each(['redis', 'etcd'])(
+    'stops the command when the %s lock is taken away',
+    async (protocol) => {
+      const name = `taken from ${protocol}`;
+      const run = hold('lock', name, both, MAIN, '10s');
+      await run.token();
+      if (protocol === 'redis') await redis.call('DEL', name);
+      else await start(['unlock', '--force', name]).exit;
+      expect(await run.exit).toBe(76);
+      expect([await redis.call('EXISTS', name), await client.leader(name)]).toEqual([0, null]);
+    },
+  );
+
+  it('is one holder for `doctor`, and for `unlock` with its token', async () => {
+    const run = hold('lock', 'one-holder');
+    const token = await run.token();
+    const doctor = start(['doctor']);
+    await doctor.exit;
+    expect(doctor.stdout).not.toContain('one-holder');
+    expect(await start(['unlock', '--token', `${token}`, 'one-holder']).exit).toBe(0);
+    expect(await run.exit).toBe(76);
+  });
+
+  it('gives the Redis lock back when --wait runs out, and takes a free lock in no time', async () => {
+    const held = await client.lock('busy', { ttl: 120_000 });
+    expect(await start(['lock', '--wait', '500ms', 'busy', 'true']).exit).toBe(75);
+    expect(await redis.call('EXISTS', 'busy')).toBe(0);
+    await held.release();
+    expect(await start(['lock', '--wait', '1ms', 'busy', 'true']).exit).toBe(0);
+  });
+
+  it('takes only the lock that a flag names', async () => {
+    await client.lock('flagged', { ttl: 120_000 });
+    expect(await start(['lock', '--redis', both.LOCKSTEP_REDIS!, 'flagged', 'true']).exit).toBe(0);
+    expect(await start(['lock', '--db', '1', 'flagged', 'true']).exit).toBe(0);
+  });
+
+  it("asks for LOCKSTEP_ENDPOINTS behind a proxy, where the member's addresses may be wrong", async () => {
+    const relay = await Relay.to(ports.redis);
+    onTestFinished(() => relay.close());
+    const run = start(['lock', 'proxied', 'true'], { LOCKSTEP_REDIS: `127.0.0.1:${relay.port}` });
+    expect(await run.exit).toBe(1);
+    expect(run.stderr).toContain('set LOCKSTEP_ENDPOINTS');
+  });
+});
