@@ -85,7 +85,11 @@ function build(release: Release, directory: string): void {
   extractRelease(release, directory);
   run('npm', 'ci', '--prefer-offline', '--ignore-scripts', '--no-audit', '--no-fund');
   // Its types were checked when it was released.
-  run('npx', 'tsc', '-b', 'apps/lockstep', '--noCheck');
+  // The command does not use @lockstep/node, which exists from 0.10.0 on.
+  const projects = ['apps/lockstep', 'packages/node'].filter((one) =>
+    existsSync(join(directory, one)),
+  );
+  run('npx', 'tsc', '-b', ...projects, '--noCheck');
   // From 0.5.0 on, the command starts from a bundle.
   const bundler = join(directory, 'scripts/build-bundle.js');
   if (existsSync(bundler)) run(process.execPath, bundler);

@@ -1,34 +1,15 @@
 // @lockstep/node beside its release 0.10.0.
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { mkdtempSync, rmSync, symlinkSync } from 'node:fs';
-import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { build } from 'esbuild';
-import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
+import { describe, expect, it, onTestFinished } from 'vitest';
 import { Cluster, errorOf } from '../../../packages/node/test/cluster.ts';
 import { previousBuild, RELEASES } from '../../support/previous-build.ts';
 
 const { main } = previousBuild(RELEASES.find(({ version }) => version === '0.10.0'));
 
 describe.runIf(main)('@lockstep/node and its release 0.10.0', { timeout: 120_000 }, () => {
-  let folder: string;
-  const library = () => join(folder, 'node.mjs');
-  beforeAll(async () => {
-    // The release's build has the packages below the node, but not the node.
-    const root = join(main!, '../../../..');
-    folder = mkdtempSync(join(tmpdir(), 'lockstep-old-node-'));
-    symlinkSync(join(root, 'node_modules'), join(folder, 'node_modules'));
-    const entryPoints = [join(root, 'packages/node/src/index.ts')];
-    await build({
-      entryPoints,
-      outfile: library(),
-      bundle: true,
-      packages: 'external',
-      format: 'esm',
-    });
-  });
-  afterAll(() => rmSync(folder, { recursive: true }));
+  const library = () => join(main!, '../../../../packages/node/dist/index.js');
 
   it('upgrades one member at a time, and rolls back', async () => {
     const { openNode: openOld } = await import(library());
