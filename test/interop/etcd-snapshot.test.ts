@@ -3,7 +3,7 @@ import { existsSync, mkdtempSync, readdirSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
-import { Cluster } from '../support/cluster.ts';
+import { Cluster, MAIN } from '../support/cluster.ts';
 import { Etcd } from '../support/etcd.ts';
 import { freePort } from '../support/ports.ts';
 import { Redis } from '../support/redis.ts';
@@ -92,15 +92,29 @@ describe.runIf(available || process.env.CI !== undefined)('a snapshot saved from
     run(restorer, 'snapshot', 'restore', saved, '--data-dir', data, '--name', 'n1', ...cluster);
     const flags = ['--data-dir', data, '--listen-peer-urls', peer, ...cluster];
     const server = await startReference(program, flags);
-    await expectSameData(Number(server.endpoints.split(':')[1])).finally(server.close);
+    const again = file(`again-${i}.db`);
+    try {
+      await expectSameData(Number(server.endpoints.split(':')[1]));
+      run(clients[0]!, '--endpoints', server.endpoints, 'snapshot', 'save', again);
+    } finally {
+      await server.close();
+    }
+    // Neither file may bring back the state from before etcd revoked the lease.
+    for (const path of [again, join(data, 'member/snap/db')]) {
+      const contents = run(process.execPath, MAIN, 'snapshot', 'status', path, '--json');
+      expect(JSON.parse(contents).keys).toEqual({ etcd: 200 });
+    }
   });
 
-  it('gives a restored cluster of ours its tenants and their nodes, and renews no lease', async () => {
+  it("gives a restored cluster of ours its tenants and all protocols' data, and renews no lease", async () => {
     const restored = await Cluster.start(1, [], restoring(file('0.db')));
     onTestFinished(() => restored.stop());
     const client = await LOG_IN.zookeeper(restored.members[0]!.ports.zookeeper, 'pay', secret);
     await client.put('x', '1');
     client.close();
+    const redis = await Redis.open(restored.members[0]!.ports.redis);
+    onTestFinished(() => redis.close());
+    expect(String(await redis.call('GET', 'k'))).toBe('9');
     const etcd = new Etcd(restored.members[0]!.ports.etcd);
     onTestFinished(() => etcd.close());
     expect((await etcd.timeToLive(lease)).grantedTTL).toBe(500);

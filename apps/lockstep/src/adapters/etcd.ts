@@ -58,10 +58,11 @@ function followTokenKeys(option: string, log: SettingsLog): Jwt {
 }
 
 async function open(
-  { settings, security, replica, metrics, log, isProtected, audit, startGate }: MemberContext,
+  member: MemberContext,
   meter: RequestMeter,
   jwt: Jwt,
 ): Promise<OpenAdapter | undefined> {
+  const { settings, security, replica, metrics, log, isProtected, audit, startGate } = member;
   const [first, ...others] = listenAddressesOf(settings, 'listen-etcd', security);
   if (first === undefined) return undefined;
   const grpc = settings['etcd-grpc'] === 'grpc-js' ? 'grpc-js' : 'builtin';
@@ -81,6 +82,15 @@ async function open(
     metricsAddresses: listenAddressesOf(settings, 'listen-metrics', security),
     settings: {
       isProtected,
+      otherProtocols: {
+        names: member.protocols.filter((name) => name !== etcdAdapter.name),
+        withheld: (names) =>
+          log.warn(
+            `An etcd snapshot has only etcd's data, because its caller may not read ` +
+              `${names.join(', ')}. For a backup, save it as an administrator ` +
+              '(docs/operations/backup.md).',
+          ),
+      },
       audit,
       meter,
       startGate,

@@ -46,6 +46,11 @@ export class BoltReader {
     this.#meta = newest;
   }
 
+  /** Where the database's pages end. bbolt ignores what follows. */
+  get endOffset(): number {
+    return this.#meta.pages * this.#meta.pageBytes;
+  }
+
   /** The rows of a top-level bucket in key order. A missing bucket has none. */
   *rows(bucket: string): Generator<BoltRow> {
     let last: Buffer | undefined;

@@ -71,6 +71,12 @@ export interface EtcdServerSettings {
   readonly hosts: readonly string[];
   /** Whether any protocol requires authentication; see `mayAdminister`. Default: none does. */
   readonly isProtected?: IsProtected | undefined;
+  /** Without it, a snapshot has only etcd's data. */
+  readonly otherProtocols?: {
+    readonly names: readonly string[];
+    /** A snapshot has only etcd's data, because its caller may not read these. */
+    withheld(names: readonly string[]): void;
+  };
   readonly audit?: Audit | undefined;
   readonly meter?: RequestMeter | undefined;
   /** Until it opens, gRPC connections wait, and so do calls that would be refused. */

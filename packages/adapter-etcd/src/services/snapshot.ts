@@ -1,12 +1,13 @@
 import { createHash } from 'node:crypto';
-import type { CheckpointSnapshot } from '@lockstep/model';
+import { type CheckpointSnapshot, EMPTY_BYTES } from '@lockstep/model';
+import { backupBytes } from '@lockstep/replica';
 import { PAGE_BYTES } from '../backup/bolt-page.ts';
 import { BoltWriter, type PageSink } from '../backup/bolt-writer.ts';
 import { writeBuckets } from '../backup/view-buckets.ts';
 import type { SnapshotRequest, SnapshotResponse } from '../gen/rpc.ts';
 import type { EtcdServer } from '../local/server.ts';
 import { etcdExtension } from '../procedures/procedures.ts';
-import { type Output, rpcError } from '../wire/call.ts';
+import { type Call, type Output, rpcError } from '../wire/call.ts';
 import { etcdErrorOf, StatusCode } from '../wire/errors.ts';
 
 const BLOB_BYTES = 32 * 1024;
@@ -16,6 +17,9 @@ const UNSENT_BYTES_MAX = 1024 * 1024;
 /**
  * Streams the state as an etcd database file, followed by its SHA-256. The file has everything
  * committed before the request or, without a quorum, what this member has.
+ *
+ * A Lockstep snapshot with all protocols' data follows the database's last page. etcd overwrites it
+ * as free space. A bucket would stay in etcd's quota, and return outdated in etcd's own snapshots.
  */
 export function streamSnapshot(
   server: EtcdServer,
@@ -33,11 +37,25 @@ function streamCheckpoint(server: EtcdServer, call: Output<SnapshotResponse>): v
       call.end(rpcError(etcdErrorOf(error)));
       return;
     }
-    new SnapshotStream(call, view, storageVersion(server.settings.version)).run().then(
-      () => call.end(),
-      (reason: Error) => call.end({ code: StatusCode.Unavailable, message: reason.message }),
-    );
+    const stream = new SnapshotStream(call, view, storageVersion(server.settings.version));
+    stream
+      .run(() => getsAllProtocols(server, call))
+      .then(
+        () => call.end(),
+        (reason: Error) => call.end({ code: StatusCode.Unavailable, message: reason.message }),
+      );
   });
+}
+
+/** It is all or none, because the state also has what protocols share, such as bridged locks. */
+async function getsAllProtocols({ settings }: EtcdServer, { connection }: Call): Promise<boolean> {
+  const { otherProtocols } = settings;
+  if (otherProtocols === undefined) return false;
+  const closed: string[] = [];
+  for (const name of otherProtocols.names)
+    if (!(await connection?.mayReadProtocol?.(name))) closed.push(name);
+  if (closed.length > 0) otherProtocols.withheld(closed);
+  return closed.length === 0;
 }
 
 /** The file format's version: `3.6.0` for 3.6.14. */
@@ -50,7 +68,7 @@ class SnapshotStream {
   readonly #view: CheckpointSnapshot;
   readonly #version: string;
   readonly #hash = createHash('sha256');
-  #blob: Buffer[] = [];
+  #blob: Uint8Array[] = [];
   #blobBytes = 0;
   #remainingBytes = 0;
   #unsentBytes = 0;
@@ -64,11 +82,14 @@ class SnapshotStream {
   }
 
   /** The first pass measures the size, which the first message needs. The second pass sends. */
-  async run(): Promise<void> {
+  async run(getsState: () => Promise<boolean>): Promise<void> {
     try {
+      const hasState = await getsState();
       const pages = await this.#write(0, () => {});
-      this.#remainingBytes = pages * PAGE_BYTES;
+      const stateBytes = hasState ? await this.#writeState(() => {}) : 0;
+      this.#remainingBytes = pages * PAGE_BYTES + stateBytes;
       await this.#write(pages, (bytes) => this.#add(bytes()));
+      if (hasState) await this.#writeState((bytes) => this.#add(bytes));
       this.#flush();
       this.#send(this.#hash.digest());
     } finally {
@@ -82,7 +103,21 @@ class SnapshotStream {
     return file.finish();
   }
 
-  #add(bytes: Buffer): void {
+  /** Returns the size. It fills whole pages, because etcd finds the hash by the file's size. */
+  async #writeState(sink: (bytes: Uint8Array) => void): Promise<number> {
+    let size = 0;
+    this.#view.seek(EMPTY_BYTES);
+    for await (const bytes of backupBytes(this.#view)) {
+      sink(bytes);
+      size += bytes.length;
+      await this.#pause();
+    }
+    const padded = Math.ceil(size / PAGE_BYTES) * PAGE_BYTES;
+    sink(new Uint8Array(padded - size));
+    return padded;
+  }
+
+  #add(bytes: Uint8Array): void {
     this.#blob.push(bytes);
     this.#blobBytes += bytes.length;
     if (this.#blobBytes >= BLOB_BYTES) this.#flush();

@@ -30,6 +30,8 @@ export class ClientConnection {
   /** The common name of its verified certificate, and whether `isAdministratorSocket` holds. */
   certificateName: string | undefined;
   isAdministrator = false;
+  /** Whether a snapshot may give its client this protocol's data. */
+  mayReadProtocol: ((protocol: string) => Promise<boolean>) | undefined;
   /** Why the access rules refuse its calls. Health checks and metrics are still answered. */
   refusal: string | undefined;
   /** The memory of its calls and watchers, which they keep current. */

@@ -94,7 +94,9 @@ async function openSource(
   const file = await SnapshotFile.open(path, flags.keyFile);
   if (!file.isOwn && !skipHashCheck) checkHash(file, path);
   return {
-    fingerprint: file.fingerprint,
+    // Releases up to 0.10.0 restore only the etcd part, and so must form another cluster.
+    fingerprint: file.fingerprint + (!file.isOwn && file.stateIn() ? ' state' : ''),
+    json: file.reportLacking(path),
     sizeBytes: file.sizeBytes,
     fill: (checkpoint, progress) => fill(checkpoint, file, path, progress),
     close: () => file.close(),
@@ -191,8 +193,9 @@ async function fill(
   progress: Progress,
 ): Promise<void> {
   const read = file.readWith(progress);
-  if (file.isOwn) {
-    const position = await checkpoint.copy(readBackup(read), path);
+  const state = file.stateIn(read);
+  if (state !== undefined) {
+    const position = await checkpoint.copy(readBackup(state), path);
     if (position === undefined) throw new Error(`${path} holds nothing`);
     return;
   }

@@ -1,9 +1,11 @@
 import { createHash } from 'node:crypto';
 import { closeSync, createReadStream, fstatSync, openSync, readSync, statSync } from 'node:fs';
-import { BoltReader } from '@lockstep/adapter-etcd';
+import { BoltReader, etcdAdapter } from '@lockstep/adapter-etcd';
+import { isWrittenByEtcd } from '@lockstep/adapter-etcd/internal';
 import { AGE_HEAD, DecryptionError, HeldBytes, isEncrypted } from '@lockstep/backup';
 import { printable } from '@lockstep/model';
 import { BACKUP_HEAD } from '@lockstep/replica';
+import { ADAPTERS } from '../../adapters/registry.ts';
 import type { Progress } from '../../client/progress.ts';
 import { plainWarnings, readKeyFile } from './keys.ts';
 
@@ -61,7 +63,7 @@ export class SnapshotFile {
   readonly read: Content['read'];
   readonly close: () => void;
   readonly sizeBytes: number;
-  /** Whether it was saved by `lockstep snapshot save`, and so holds the data of all protocols. */
+  /** Whether it was saved by `lockstep snapshot save`. Otherwise it has etcd's format. */
   readonly isOwn: boolean;
 
   /** An encrypted file is decrypted into memory. */
@@ -99,6 +101,32 @@ export class SnapshotFile {
       progress.add(bytes.length);
       return bytes;
     };
+  }
+
+  /** Reads the Lockstep snapshot: the file itself, or what follows an etcd file's pages. */
+  stateIn(read = this.read): SnapshotFile['read'] | undefined {
+    if (this.isOwn) return read;
+    // After its pages, the `db` of a restored etcd can have the remains of an outdated state.
+    if (!this.hasHash) return undefined;
+    const start = new BoltReader(this.read).endOffset;
+    if (!this.read(start, BACKUP_HEAD.length).equals(BACKUP_HEAD)) return undefined;
+    return (offset, length) => read(start + offset, length);
+  }
+
+  /** Returns the protocols whose data the cluster may have had, but the file has not, and warns. */
+  reportLacking(path: string): { lacks?: string[] } {
+    if (this.stateIn() !== undefined || isWrittenByEtcd(new BoltReader(this.read))) return {};
+    const lacks = ADAPTERS.map(({ adapter }) => adapter.name).filter(
+      (name) => name !== etcdAdapter.name,
+    );
+    console.error(
+      printable(
+        `Warning: ${path} lacks the data of ${lacks.join(', ')}, and the cluster's options and ` +
+          'bridges. Its caller could not read all protocols, or it is from Lockstep 0.10.0 or ' +
+          'earlier. If you use those, restore another backup.',
+      ),
+    );
+    return { lacks };
   }
 
   /** Whether an etcd file has a hash: a copy of a data directory's `db` has none. */

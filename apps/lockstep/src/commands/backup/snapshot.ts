@@ -23,6 +23,8 @@ interface Contents {
   /** Live keys or nodes by protocol. */
   readonly keys: Readonly<Record<string, number>>;
   readonly sizeBytes: number;
+  /** The protocols that an etcd snapshot from Lockstep has left out. */
+  readonly lacks?: readonly string[];
 }
 
 /** A member waits for a read index and writes its checkpoint before it answers. */
@@ -132,19 +134,26 @@ function readContents(path: string, file: SnapshotFile): Contents {
   const { sizeBytes } = file;
   const progress = new Progress('Verifying', { unit: 'bytes', total: sizeBytes });
   try {
-    if (!file.isOwn) {
-      if (file.hasHash && !file.fitsHash)
-        throw new Error(`${path} is damaged: its hash does not match`);
+    if (!file.isOwn && file.hasHash && !file.fitsHash)
+      throw new Error(`${path} is damaged: its hash does not match`);
+    const read = file.stateIn(file.readWith(progress));
+    if (read === undefined) {
       const { revision, keys } = etcdContents(new BoltReader(file.read));
-      return { format: 'etcd', revision, keys: { etcd: keys }, sizeBytes };
+      return {
+        format: 'etcd',
+        revision,
+        keys: { etcd: keys },
+        sizeBytes,
+        ...file.reportLacking(path),
+      };
     }
-    const state = loadState(readBackup(file.readWith(progress)));
+    const state = loadState(readBackup(read));
     const keys = ADAPTERS.map(({ adapter }): [string, number] => [
       adapter.extension.name,
       (adapter.keys ?? []).reduce((sum, { keyspace }) => sum + state.size(keyspace), 0),
     ]);
     return {
-      format: 'lockstep',
+      format: file.isOwn ? 'lockstep' : 'etcd',
       revision: state.revision,
       keys: Object.fromEntries(keys),
       sizeBytes,

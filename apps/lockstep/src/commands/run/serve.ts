@@ -285,6 +285,7 @@ export async function serve(
     settings,
     zoo,
     security,
+    protocols: adapters.map(({ adapter }) => adapter.name),
     replica,
     metrics,
     monitor,
