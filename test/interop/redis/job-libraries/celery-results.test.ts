@@ -30,6 +30,8 @@ it.runIf(isLong)(
     onTestFinished(() => void process.kill(-worker.pid!, 'SIGKILL'));
 
     const { stdout } = await promisify(execFile)(PYTHON, ['celery_results.py'], options);
-    expect(stdout).toBe('task\nchain\ngroup\nchord\ngroup of chains\nnested groups\n');
+    expect(stdout).toBe(
+      'after a batch\ntask\nchain\ngroup\nchord\ngroup of chains\nnested groups\n',
+    );
   },
 );

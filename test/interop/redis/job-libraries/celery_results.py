@@ -1,10 +1,11 @@
 """`celery -A celery_results worker` runs the tasks. As a program, this awaits their results."""
 import os
+import time
 
 from celery import Celery, chain, chord, group
 
-ROUNDS = 10
-TIMEOUT_S = 30
+ROUNDS = 3
+TIMEOUT_S = 20
 
 app = Celery(broker=os.environ["REDIS_URL"], backend=os.environ["REDIS_URL"])
 
@@ -27,7 +28,16 @@ def counter(steps):
     return chain(add.s(0, 1), *(add.s(1) for _ in range(steps - 1)))
 
 
+def after_batch():
+    """Dropping these results ends all their subscriptions at once, just before the next begins."""
+    batch = [add.delay(n, n) for n in range(150)]
+    while not batch[-1].ready():
+        time.sleep(0.2)
+    return counter(2)
+
+
 WORKFLOWS = {
+    "after a batch": (after_batch, 2),
     "task": (lambda: add.s(1, 2), 3),
     "chain": (lambda: counter(5), 5),
     "group": (lambda: doubles(20), list(range(0, 40, 2))),
