@@ -198,7 +198,7 @@ describe.each(LANGUAGES)('$language', ({ command, has }) => {
     await client.lock({}, '').reaches({ outcome: 'invalid' });
     for (const options of [
       ...[{ ttl: 0 }, { wait: -1000 }, { ttl: 2000, margin: 2000 }],
-      { owner: 'lockstep/shared by us' },
+      ...[{ owner: 'lockstep/shared by us' }, { owner: 'semaphore/2 of us' }],
     ]) {
       await client.lock(options).reaches({ outcome: 'invalid' });
     }

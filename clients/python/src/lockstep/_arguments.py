@@ -15,6 +15,7 @@ SECONDS_MAX = 2_147_483
 # Each name takes three of the 128 operations that a transaction may have by default.
 NAMES_MAX = 40
 READER = "lockstep/shared "
+SEMAPHORE = re.compile(r"semaphore/([0-9]{1,20}) ")
 
 
 def seconds(what: str, value: float, least: float, most: float = SECONDS_MAX) -> float:
@@ -114,6 +115,8 @@ class Claim:
         self.value = f"{socket.gethostname()}:{os.getpid()}" if value is None else value
         if text("An owner or value", self.value).startswith(READER):
             raise ValueError(f"An owner or value must not begin with {READER!r}, a reader's mark")
+        if SEMAPHORE.match(self.value):  # A semaphore would hold beside this lock.
+            raise ValueError("An owner or value must not begin with 'semaphore/NUMBER '")
         if permits:
             self.value = f"semaphore/{permits} {self.value}"
         self.ttl = seconds("ttl", ttl, 1)

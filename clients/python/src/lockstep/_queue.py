@@ -2,12 +2,11 @@
 
 import re
 
-from ._arguments import Claim
+from ._arguments import SEMAPHORE, Claim
 from ._errors import RefusedError
 from ._etcd import Message
 
 LEASE_IN_KEY = re.compile(rb"/([\da-f]{1,16})(?:-\d{1,9})?\Z")
-PERMITS_IN_VALUE = re.compile(rb"semaphore/(\d{1,20}) ")
 # A read's limit grows by this factor when the keys of nested locks have filled it.
 WIDER = 32
 
@@ -24,7 +23,7 @@ def blockers_of(claim: Claim, ahead: list[Message]) -> list[bytes]:
     `ahead` has the nearest older contenders. A semaphore waits for any that is not a semaphore's.
     """
     if claim.permits:
-        matches = [PERMITS_IN_VALUE.match(kv.value) for kv in ahead]
+        matches = [SEMAPHORE.match(kv.value.decode("latin-1")) for kv in ahead]
         for other in {int(match[1]) for match in matches if match} - {claim.permits}:
             raise RefusedError(
                 f"Semaphore {claim.name!r} is in use with {other} permits, not {claim.permits}. "

@@ -30,6 +30,7 @@ const HOLD_OPTIONS = ['ttl', 'margin', 'wait', 'signal'];
 const NAMES_MAX = 40;
 /** Begins a reader's value. Other clients wait for a reader as for any older key. */
 const SHARED = 'lockstep/shared ';
+const PERMITS = /^semaphore\/(\d+) /;
 const TTL_MS_MAX = TIMER_MS_MAX - (TIMER_MS_MAX % 1000);
 
 /** A read that found only the keys of nested locks is repeated with this many times its limit. */
@@ -64,9 +65,10 @@ function checkNames(given: readonly string[]): readonly string[] {
   return Object.freeze(names);
 }
 
-/** Readers would hold beside a writer whose value looks like theirs. */
+/** Readers and semaphores would hold beside a writer whose value looks like theirs. */
 export function checkValue(what: string, value: unknown): string {
   const text = checkText(what, value);
+  if (PERMITS.test(text)) throw new TypeError(`${what} must not begin with 'semaphore/NUMBER '`);
   if (!text.startsWith(SHARED)) return text;
   throw new TypeError(`${what} must not begin with ${inspect(SHARED)}, which marks a reader`);
 }
@@ -123,7 +125,7 @@ export function semaphoreClaim(name: string, permits: number, options: LockOptio
 }
 
 function permitsOf({ value }: KeyValue): number | undefined {
-  const match = /^semaphore\/(\d+) /.exec(value.toString('latin1', 0, 32));
+  const match = PERMITS.exec(value.toString('latin1', 0, 32));
   return match === null ? undefined : Number(match[1]);
 }
 
