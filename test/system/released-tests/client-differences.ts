@@ -8,16 +8,27 @@ const because = (why: string, releases: string[], ...rows: Row[]): Difference[] 
     return { releases, file, test, error, reason: 'corrected result', why };
   });
 
+const LEFT_TO_EXPIRE = 'A close leaves a hold that the program has not released to expire.';
+const SINCE_0_7 = ['0.7.0', '0.8.0', '0.9.0', '0.10.0'];
+
 export const CLIENT_DIFFERENCES: readonly Difference[] = [
   ...because(
-    'A close leaves a hold that the program has not released to expire.',
-    ['0.10.0'],
+    LEFT_TO_EXPIRE,
+    ['0.6.0', ...SINCE_0_7],
     [
       'closing',
       'does not wait for ever for a release, or for work',
       'to deeply equal [ true, [] ]',
     ],
+  ),
+  ...because(
+    LEFT_TO_EXPIRE,
+    ['0.5.0', '0.6.0', ...SINCE_0_7],
     ['failures', 'renews many holds on one stream', 'to match object { count: +0 }'],
+  ),
+  ...because(
+    LEFT_TO_EXPIRE,
+    ['0.5.0', ...SINCE_0_7],
     [
       'locks',
       'close cancels waits, and releases only after the work has stopped',
