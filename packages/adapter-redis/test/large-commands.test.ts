@@ -204,6 +204,15 @@ describe('connections that send more than the member can hold', () => {
     expect(unanswered().length).toBe(0);
   });
 
+  it.each([
+    [24, 4_000_000],
+    [90, 1_000_000],
+  ])('are read in turn if %i of them send %i bytes each', async (count, bytes) => {
+    const { flood, unanswered } = await crowd(count, encode(['SET', 'k', 'x'.repeat(bytes)]));
+    expect(await flood()).toBeLessThan(24 * MIB);
+    expect(unanswered().length).toBe(0);
+  });
+
   it('do not wait behind a slow one with requests that release 0.8.0 took', async () => {
     const { senders, flood, unanswered } = await crowd(
       16,
@@ -236,15 +245,19 @@ describe('connections that send more than the member can hold', () => {
     expect(unanswered().length).toBe(0);
   });
 
-  it('do not wait for ever behind one that has stopped sending', async () => {
-    const { senders, clock, flood, unanswered } = await crowd(10, REQUEST);
-    for (const one of senders) one.until = one === senders[0] ? 5 * MIB : 0;
+  it('do not wait for ever behind those that have stopped sending', async () => {
+    const { senders, clock, flood, unanswered } = await crowd(6, REQUEST);
+    const last = senders[5]!;
+    for (const one of senders) one.until = one === last ? 0 : 8 * MIB + CHUNK_BYTES;
+    for (const _ of senders) await flood();
+    last.until = REQUEST.length;
     await flood();
-    for (const one of senders.slice(1)) one.until = REQUEST.length;
-    await flood();
-    expect(unanswered().length).toBe(10);
+    expect(unanswered().length).toBe(6);
     clock.advance(10_000);
     await flood();
-    expect(unanswered().map(({ session }) => session.closed)).toEqual([true]);
+    clock.advance(10_000);
+    for (const _ of senders) await flood();
+    expect(unanswered()).not.toContain(last);
+    expect(senders.filter(({ session }) => session.closed).length).toBe(1);
   });
 });

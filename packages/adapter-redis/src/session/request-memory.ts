@@ -5,11 +5,11 @@
 // first, so that one always finishes and frees its memory. The others wait in their sockets.
 // A connection that stalls passes its turn on while there is room for another request, and is
 // closed if there is none. Connections with small requests never wait here.
-import { type Clock, LIMITS, type Timer } from '@lockstep/model';
+import type { Clock, Timer } from '@lockstep/model';
 import type { RequestMemoryLimits } from '../state/request-limits.ts';
 
-/** The oldest request may arrive slowly, so one that every feature level accepts does not wait. */
-const LARGE_BYTES = LIMITS.commandBytesMaxRedis;
+/** One read of a socket. A member cannot take less of a request, so pausing would save nothing. */
+const LARGE_BYTES = 64 * 1024;
 
 /** While others wait for it, a request must grow by so many bytes in this time. */
 interface Pace {
