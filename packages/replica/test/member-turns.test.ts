@@ -54,6 +54,13 @@ it.each([1, 20])('members take turns with long commands, over links of %i ms', (
   expect(Math.max(...restsMs)).toBeLessThan(APPLY_MS + 100);
 });
 
+it('rests for as long as a command took on a slow processor, so slower members catch up', () => {
+  const spans = run(1, undefined, 0, 2800);
+  expect(spans.map(({ id }) => id).slice(0, 3)).toEqual([1, 2, 3]);
+  const restsMs = spans.slice(1).map(({ fromMs }, i) => fromMs - spans[i].toMs);
+  expect(Math.min(...restsMs)).toBeGreaterThanOrEqual(2800);
+});
+
 it('goes on without a member that falls silent during its turn', () => {
   const spans = run(1, (from, nowMs) => from === 1 && nowMs > 200);
   expect(spans.find(({ id }) => id === 2)?.fromMs).toBeLessThan(4000);

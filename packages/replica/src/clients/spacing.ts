@@ -11,8 +11,8 @@ import { Budget } from './budget.ts';
 import { LONG_MS } from './demand.ts';
 import type { MemberTurns } from './member-turns.ts';
 
-/** Some libraries wait only 3 s for a reply. */
-const REST_MS_MAX = 2000;
+/** A request that seems to have taken longer has met a freeze of the process. */
+const REST_MS_MAX = 10_000;
 /** Other clients can keep a member busy for ever, so a rest is extended by this factor at most. */
 const EXTENSION_FACTOR = 4;
 const POLL_MS = 20;
