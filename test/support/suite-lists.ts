@@ -49,6 +49,8 @@ export const COSTLY: readonly string[] = [
     'memory/consul-queries',
     'memory/full-heap',
     'memory/growth',
+    'system/access-rules/matrix',
+    'system/access-rules/upgrade',
     'system/backup-checks',
     'system/bad-peers',
     'system/bridge-operator',

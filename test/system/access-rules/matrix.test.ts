@@ -1,0 +1,266 @@
+// Every way to secure a protocol, against every port, route and kind of caller.
+import { createHash } from 'node:crypto';
+import { readdirSync, statSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { afterAll, describe, expect, it } from 'vitest';
+import { LISTENER_FLAGS } from '../../../apps/lockstep/src/settings/security.ts';
+import { ROUTES } from '../../../apps/lockstep/test/access/routes.ts';
+import { TestAuthority } from '../../support/certificates.ts';
+import { BIN } from '../../support/cluster.ts';
+import { body, Op } from '../../support/zookeeper.ts';
+import * as clients from './clients.ts';
+import { type Action, type Client, type Dial, http, KEY, SERVED, TENANT } from './clients.ts';
+import { HOSTS, hasMachines, startMachine } from './machine.ts';
+import { type Caller, isRouteServed, isServed, type Layout, type Protection } from './rules.ts';
+
+const SECRET = 'a-password-of-some-length';
+const IMAGE = join(BIN, '../../../../deploy/docker.yaml');
+const authority = new TestAuthority();
+afterAll(() => authority.remove());
+const [server, certificate] = [await authority.issueLocal('n1'), await authority.issue('app')];
+
+interface Row {
+  readonly protocol: string;
+  readonly port: number;
+  readonly client: Client;
+  readonly isTls?: true;
+  readonly hasDefault?: true;
+}
+
+const redisRow = (port: number) => ({ protocol: 'redis', port, client: clients.redis });
+const zookeeperRow = (port: number) => ({ protocol: 'zookeeper', port, client: clients.zookeeper });
+const sentinel = { read: clients.redisCall(() => ['SENTINEL', 'MASTERS']) };
+
+const PORTS: Record<string, Row> = {
+  peer: { protocol: 'peer', port: 2380, client: clients.peer, hasDefault: true },
+  etcd: { protocol: 'etcd', port: 2379, client: clients.etcd, isTls: true, hasDefault: true },
+  zookeeper: { ...zookeeperRow(2181), hasDefault: true },
+  'zookeeper-tls': { ...zookeeperRow(2281), isTls: true },
+  redis: { ...redisRow(6379), hasDefault: true },
+  'redis-tls': { ...redisRow(6380), isTls: true },
+  'redis-sentinel': { ...redisRow(26_379), client: sentinel },
+  'redis-cluster': redisRow(7000),
+  'redis-redlock': redisRow(6391),
+  consul: { protocol: 'consul', port: 8501, client: clients.consul, isTls: true },
+  metrics: { protocol: 'metrics', port: 2381, client: clients.etcd },
+  admin: { protocol: 'admin', port: 7070, client: {} },
+};
+
+type Setting = Record<string, string>;
+type AsRoot = (port: string) => Dial;
+
+interface Way extends Protection {
+  readonly settings?: Setting;
+  readonly zooCfg?: string;
+  readonly enable?: (asRoot: AsRoot) => Promise<unknown>;
+}
+
+async function enableEtcdRoles(asRoot: AsRoot): Promise<void> {
+  for (const [path, sent] of Object.entries({
+    'user/add': { name: 'root', password: SECRET },
+    'user/grant': { user: 'root', role: 'root' },
+    enable: {},
+  }))
+    expect((await http(asRoot('etcd'), `POST /v3/auth/${path}`, sent)).status).toBe(200);
+}
+
+const digest = createHash('sha1').update(`ops:${SECRET}`).digest('base64');
+const setAcl = clients.zookeeperCall(Op.setAcl, () =>
+  body.setAcl(`/${KEY}`, [{ perms: 31, scheme: 'digest', id: `ops:${digest}` }]),
+);
+const setUser = clients.redisCall(() => ['ACL', 'SETUSER', 'default', `>${SECRET}`]);
+
+const ETCD_ROLES = { logins: ['etcd'], enable: enableEtcdRoles };
+const CERTIFICATES = { certificates: true, settings: { 'trusted-ca-file': authority.ca } };
+const ACL = { hasAcl: true, enable: (asRoot: AsRoot) => setAcl(asRoot('zookeeper')) };
+
+const WAYS: Record<string, Way> = {
+  nothing: {},
+  "etcd's roles": ETCD_ROLES,
+  'a Redis password': { logins: ['redis'], settings: { 'redis-password-file': 'secret' } },
+  'a Redis ACL': { logins: ['redis'], enable: (asRoot) => setUser(asRoot('redis')) },
+  "Consul's token": { logins: ['consul'], settings: { 'consul-token-file': 'secret' } },
+  'a required ZooKeeper login': {
+    logins: ['zookeeper'],
+    zooCfg: 'enforce.auth.enabled=true\nenforce.auth.schemes=digest',
+  },
+  'a znode ACL': ACL,
+  certificates: CERTIFICATES,
+  "certificates and etcd's roles": { ...CERTIFICATES, ...ETCD_ROLES },
+  'certificates and a znode ACL': { ...CERTIFICATES, ...ACL },
+  'an admin token': { adminToken: true, settings: { 'admin-token-file': 'token' } },
+  'an admin token and a Redis password': {
+    adminToken: true,
+    logins: ['redis'],
+    settings: { 'admin-token-file': 'token', 'redis-password-file': 'secret' },
+  },
+  '`lockstep auth enable`': {
+    logins: ['admin', 'etcd', 'zookeeper', 'redis', 'consul'],
+    enable: (asRoot) => http(asRoot('admin'), 'POST /api/auth', { action: 'enable' }),
+  },
+};
+
+const LAYOUTS: Record<string, Layout> = {
+  "the image's ports": { namesPorts: false, protectedMode: false, openAdmin: false },
+  'named ports': { namesPorts: true, protectedMode: true, openAdmin: false },
+  'ports that are opened to all': { namesPorts: true, protectedMode: false, openAdmin: true },
+};
+
+const ROOT: Caller = { where: 'root', hasCertificate: true };
+const NOBODY: Caller = { where: 'local' };
+const REMOTE: Caller = { where: 'remote' };
+
+function callersOf({ logins, hasAcl, certificates }: Way): Record<string, Caller> {
+  const knows = hasAcl ? 'zookeeper' : logins?.length === 1 ? logins[0] : undefined;
+  return {
+    root: ROOT,
+    'another local user': NOBODY,
+    'another machine': REMOTE,
+    ...(certificates && { 'a certificate': { ...REMOTE, hasCertificate: true } }),
+    ...(knows && { 'the password': { ...REMOTE, hasCertificate: true, knows } }),
+  };
+}
+
+async function startMember(way: Way, layout: Layout) {
+  const machine = await startMachine();
+  const files = { secret: SECRET, token: `${SECRET}-admin`, 'zoo.cfg': way.zooCfg ?? '' };
+  for (const [name, text] of Object.entries(files)) {
+    writeFileSync(join(machine.directory, name), text);
+  }
+  const isTls = (name: string): boolean =>
+    PORTS[name]!.isTls ?? (name === 'admin' && layout.namesPorts);
+  const listeners = Object.entries(PORTS)
+    .filter(([, { hasDefault }]) => layout.namesPorts || !hasDefault)
+    .map(([name, { port }]) => {
+      const scheme = name === 'admin' && isTls(name) ? 'https://' : '';
+      return [`listen-${name}`, `${scheme}0.0.0.0:${port}`];
+    });
+  const settings: Setting = {
+    ...{ 'cert-file': server.cert, 'key-file': server.key, 'bcrypt-cost': '4' },
+    ...Object.fromEntries(listeners),
+    ...(layout.namesPorts ? { 'advertise-peer': '127.0.0.1:2380' } : { config: IMAGE }),
+    ...(layout.openAdmin && { 'open-admin': 'true', 'redis-protected-mode': 'no' }),
+    ...(way.zooCfg && { 'zoo-cfg': 'zoo.cfg' }),
+    ...way.settings,
+  };
+  // An older release only warns of a variable that it does not know.
+  const variables = Object.entries(settings).map(([name, value]) => [
+    `LOCKSTEP_${name.toUpperCase().replaceAll('-', '_')}`,
+    value,
+  ]);
+  const member = machine.start([BIN, 'serve'], Object.fromEntries(variables));
+  await member.printed(' is ready: ');
+  const dialAs = (caller: Caller, name: string) => () =>
+    machine.dial({
+      user: caller.where === 'root' ? 'root' : 'nobody',
+      host: caller.where === 'remote' ? HOSTS[0]! : '127.0.0.1',
+      port: PORTS[name]!.port,
+      tls: isTls(name) ? (caller.hasCertificate ? certificate : {}) : undefined,
+    });
+  const asRoot = (name: string): Dial => dialAs(ROOT, name);
+  for (const key of [KEY, `/${KEY}`, `/${TENANT}`]) {
+    const protocol = key === KEY ? 'consul' : 'zookeeper';
+    const put = { action: 'put', protocol, key, value: { text: 'a value' } };
+    const token = way.adminToken ? { authorization: `Bearer ${files.token}` } : {};
+    await expect
+      .poll(() => http(asRoot('admin'), 'POST /api/key', put, token), { timeout: 60_000 })
+      .toMatchObject({ status: 200 });
+  }
+  return { machine, member, isTls, dialAs, asRoot };
+}
+
+it('has a row for each port', () => {
+  expect(
+    Object.keys(PORTS)
+      .map((name) => `listen-${name}`)
+      .sort(),
+  ).toEqual([...LISTENER_FLAGS].sort());
+});
+
+describe.runIf(hasMachines).each(Object.entries(LAYOUTS))('with %s', (_, layout) => {
+  it.each(Object.entries(WAYS))('%s', { timeout: 240_000 }, async (_, way) => {
+    const { machine, isTls, dialAs, asRoot } = await startMember(way, layout);
+    await way.enable?.(asRoot);
+    const wrong: string[] = [];
+    const portOf = (name: string) => ({ hasDefault: false, ...PORTS[name]!, isTls: isTls(name) });
+    const callers = Object.entries(callersOf(way));
+    for (const [who, caller] of callers) {
+      for (const [name, { protocol, client }] of Object.entries(PORTS)) {
+        for (const action of Object.keys(client) as Action[]) {
+          const secret = caller.knows === protocol ? SECRET : undefined;
+          const answer = await client[action]!(dialAs(caller, name), secret);
+          const expected =
+            name !== 'metrics' && isServed(way, layout, portOf(name), caller, action);
+          if (expected !== (answer === SERVED))
+            wrong.push(`${who}: ${action} on ${name}: ${answer}`);
+        }
+      }
+    }
+    // Another test fails until `ROUTES` has each route.
+    for (const [who, caller] of callers) {
+      const headers = caller.knows ? { authorization: `Bearer ${SECRET}` } : {};
+      for (const route of Object.keys(ROUTES)) {
+        const sent = route.startsWith('POST') ? {} : undefined;
+        const { status } = await http(dialAs(caller, 'admin'), route, sent, headers);
+        const expected = isRouteServed(way, layout, portOf('admin'), caller, route);
+        if (expected === [0, 401, 403].includes(status)) wrong.push(`${who}: ${route}: ${status}`);
+      }
+    }
+    const data = join(machine.directory, 'lockstep-data');
+    for (const name of ['.', ...readdirSync(data, { recursive: true, encoding: 'utf8' })]) {
+      const mode = statSync(join(data, name), { throwIfNoEntry: false })?.mode ?? 0;
+      if (mode & 0o077) wrong.push(`${name} has mode ${mode.toString(8)}`);
+    }
+    expect(wrong).toEqual([]);
+  });
+});
+
+describe.runIf(hasMachines)('a refusal', { timeout: 240_000 }, () => {
+  const [image, named] = Object.values(LAYOUTS) as [Layout, Layout];
+
+  it('names the setting that lifts it', async () => {
+    const open = await startMember({}, named);
+    expect(await clients.redis.read!(open.dialAs(REMOTE, 'redis'))).toMatch(
+      /^-DENIED .*--redis-protected-mode no/,
+    );
+    expect((await http(open.dialAs(REMOTE, 'admin'), 'GET /locks')).text).toContain('--open-admin');
+    const { member, dialAs } = await startMember(WAYS["Consul's token"]!, image);
+    expect(await clients.etcd.read!(dialAs(REMOTE, 'etcd'))).toMatch(/^403 .*--listen-etcd/);
+    expect((await http(dialAs(REMOTE, 'etcd'), 'GET /health')).status).toBe(200);
+    expect(await clients.redis.read!(dialAs(REMOTE, 'redis'))).toMatch(/^-DENIED .*--listen-redis/);
+    expect(await clients.peer.save!(dialAs(NOBODY, 'peer'))).toContain('--listen-peer');
+    expect((await http(dialAs(NOBODY, 'admin'), 'GET /locks')).text).toContain(
+      '--admin-token-file',
+    );
+    await clients.zookeeper.read!(dialAs(REMOTE, 'zookeeper'));
+    await member.printed('set --listen-zookeeper');
+  });
+
+  it("also ends the connections that were open before the login, but not root's", async () => {
+    const { dialAs, asRoot } = await startMember({}, image);
+    const watch = 'GET /api/watch?protocol=redis HTTP/1.1\r\nHost: localhost\r\n\r\n';
+    async function opened(caller: Caller, name: string, sent: string) {
+      const socket = await dialAs(caller, name)();
+      const seen = { text: '', isClosed: false };
+      socket.on('data', (chunk) => (seen.text += chunk)).on('close', () => (seen.isClosed = true));
+      socket.write(sent);
+      await expect.poll(() => seen.text, { timeout: 60_000 }).toMatch(/PONG|200 OK/);
+      return { socket, seen };
+    }
+    const strangers = [
+      await opened(REMOTE, 'redis', 'PING\r\n'),
+      await opened(NOBODY, 'redis', 'PING\r\n'),
+      await opened(NOBODY, 'admin', watch),
+    ];
+    const [redis, admin] = [
+      await opened(ROOT, 'redis', 'PING\r\n'),
+      await opened(ROOT, 'admin', watch),
+    ];
+    await enableEtcdRoles(asRoot);
+    await expect
+      .poll(() => strangers.map(({ seen }) => seen.isClosed), { timeout: 60_000 })
+      .toEqual([true, true, true]);
+    redis.socket.write('SET later 1\r\n');
+    await expect.poll(() => admin.seen.text, { timeout: 60_000 }).toContain('later');
+  });
+});
