@@ -34,7 +34,7 @@ const RELAY = `
       near.once('data', () => far.pipe(near)).pipe(far);
       near.write('+');
     });
-    far.on('error', () => near.destroy());
+    far.on('error', () => {}).on('close', () => near.resume().end());
     near.on('close', () => far.destroy());
   })).listen(path, () => { process.setuid(Number(user)); console.log('ready'); });
   process.stdin.on('close', () => process.exit()).resume();`;

@@ -183,28 +183,26 @@ describe.runIf(hasMachines).each(Object.entries(LAYOUTS))('with %s', (_, layout)
     await way.enable?.(asRoot);
     const wrong: string[] = [];
     const portOf = (name: string) => ({ hasDefault: false, ...PORTS[name]!, isTls: isTls(name) });
-    const callers = Object.entries(callersOf(way));
-    for (const [who, caller] of callers) {
-      for (const [name, { protocol, client }] of Object.entries(PORTS)) {
-        for (const action of Object.keys(client) as Action[]) {
-          const secret = caller.knows === protocol ? SECRET : undefined;
-          const answer = await client[action]!(dialAs(caller, name), secret);
-          const expected =
-            name !== 'metrics' && isServed(way, layout, portOf(name), caller, action);
-          if (expected !== (answer === SERVED))
-            wrong.push(`${who}: ${action} on ${name}: ${answer}`);
-        }
+    async function tryPort(who: string, caller: Caller, name: string): Promise<void> {
+      const { protocol, client } = PORTS[name]!;
+      for (const action of Object.keys(client) as Action[]) {
+        const secret = caller.knows === protocol ? SECRET : undefined;
+        const answer = await client[action]!(dialAs(caller, name), secret);
+        const expected = name !== 'metrics' && isServed(way, layout, portOf(name), caller, action);
+        if (expected !== (answer === SERVED)) wrong.push(`${who}: ${action} on ${name}: ${answer}`);
       }
     }
-    // Another test fails until `ROUTES` has each route.
-    for (const [who, caller] of callers) {
+    async function tryRoute(who: string, caller: Caller, route: string): Promise<void> {
       const headers = caller.knows ? { authorization: `Bearer ${SECRET}` } : {};
-      for (const route of Object.keys(ROUTES)) {
-        const sent = route.startsWith('POST') ? {} : undefined;
-        const { status } = await http(dialAs(caller, 'admin'), route, sent, headers);
-        const expected = isRouteServed(way, layout, portOf('admin'), caller, route);
-        if (expected === [0, 401, 403].includes(status)) wrong.push(`${who}: ${route}: ${status}`);
-      }
+      const sent = route.startsWith('POST') ? {} : undefined;
+      const { status } = await http(dialAs(caller, 'admin'), route, sent, headers);
+      const expected = isRouteServed(way, layout, portOf('admin'), caller, route);
+      if (expected === [0, 401, 403].includes(status)) wrong.push(`${who}: ${route}: ${status}`);
+    }
+    for (const [who, caller] of Object.entries(callersOf(way))) {
+      await Promise.all(Object.keys(PORTS).map((name) => tryPort(who, caller, name)));
+      // Another test fails until `ROUTES` has each route.
+      await Promise.all(Object.keys(ROUTES).map((route) => tryRoute(who, caller, route)));
     }
     const data = join(machine.directory, 'lockstep-data');
     for (const name of ['.', ...readdirSync(data, { recursive: true, encoding: 'utf8' })]) {
