@@ -7,7 +7,7 @@ import { LISTENER_FLAGS } from '../../../apps/lockstep/src/settings/security.ts'
 import { ROUTES } from '../../../apps/lockstep/test/access/routes.ts';
 import { TestAuthority } from '../../support/certificates.ts';
 import { BIN } from '../../support/cluster.ts';
-import { body, Op } from '../../support/zookeeper.ts';
+import { body } from '../../support/zookeeper.ts';
 import * as clients from './clients.ts';
 import { type Action, type Client, type Dial, http, KEY, SERVED, TENANT } from './clients.ts';
 import { HOSTS, hasMachines, startMachine } from './machine.ts';
@@ -65,7 +65,8 @@ async function enableEtcdRoles(asRoot: AsRoot): Promise<void> {
 }
 
 const digest = createHash('sha1').update(`ops:${SECRET}`).digest('base64');
-const setAcl = clients.zookeeperCall(Op.setAcl, () =>
+const SET_ACL = 7;
+const setAcl = clients.zookeeperCall(SET_ACL, () =>
   body.setAcl(`/${KEY}`, [{ perms: 31, scheme: 'digest', id: `ops:${digest}` }]),
 );
 const setUser = clients.redisCall(() => ['ACL', 'SETUSER', 'default', `>${SECRET}`]);

@@ -12,6 +12,19 @@ const UNISSUED_TOKEN = {
 
 /** Tests that rely on a default which was unsafe. */
 export const DEFAULT_DIFFERENCES: readonly Difference[] = [
+  ...[
+    'stat and cons list the connections, conf and envi their pairs',
+    'the trace mask is a number of eight bytes behind its word',
+  ].map(
+    (name): Difference => ({
+      releases: UP_TO_10,
+      file: 'packages/adapter-zookeeper/test/listener.test.ts',
+      test: `four-letter words > ${name}`,
+      error: 'is not executed because',
+      reason: 'corrected result',
+      why: 'As in ZooKeeper, these words need the whitelist.',
+    }),
+  ),
   {
     ...UNISSUED_TOKEN,
     file: `${REDIS}/fence-check.test.ts`,
