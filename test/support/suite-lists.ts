@@ -106,6 +106,8 @@ export const LONG_ONLY: readonly string[] = inTest(
   'interop/fencing-pages/one-lock',
   'interop/holders/day/redisson-renewal',
   'interop/clients/faults',
+  'interop/clients/hosts/go',
+  'interop/clients/hosts/java',
   'interop/clients/install',
   'interop/clients/script-hosts/script-hosts',
   'interop/matrix-tenants',
