@@ -228,14 +228,15 @@ func keepAlive(ctx context.Context, s *session, state *leaseState) error {
 	return err
 }
 
-// revoke deletes the keys that are still there, and makes a late join fail.
+// revoke deletes the keys that are still there, and makes a late join fail. It outlasts any outage,
+// because a lease does not age while the cluster is down, and its keys would then block their locks.
 func (l *lease) revoke() {
 	c := l.pool.connection
 	for state := l.state(); state.id != 0; {
 		_, err := c.call(c.open, plan{}, func(ctx context.Context, s *session) error {
 			return s.conn.Invoke(ctx, "/etcdserverpb.Lease/LeaseRevoke", &pb.LeaseRequest{Id: state.id}, &pb.Empty{})
 		})
-		if !errors.Is(err, ErrUnreachable) || time.Until(state.expiresAt()) < 0 {
+		if !errors.Is(err, ErrUnreachable) {
 			return
 		}
 	}

@@ -165,7 +165,10 @@ final class Lease {
     return state.confirmed(state.id(), session.call(Methods.KEEP_ALIVE, request, limit).getTtl(), sentAt);
   }
 
-  /** Deletes the keys that are still there, and makes a late join fail. */
+  /**
+   * Deletes the keys that are still there, and makes a late join fail. It outlasts any outage,
+   * because a lease does not age while the cluster is down, and its keys would then block their locks.
+   */
   private void revoke() throws InterruptedException {
     var request = LeaseRequest.newBuilder().setId(state.id()).build();
     for (boolean isDue = state.id() != 0; isDue; ) {
@@ -173,7 +176,7 @@ final class Lease {
         connection.call(connection.plan(), (session, limit) -> session.call(Methods.REVOKE, request, limit));
         return;
       } catch (LockstepException failure) {
-        isDue = failure instanceof UnreachableException && now() < state.expiresAt();
+        isDue = failure instanceof UnreachableException;
       }
     }
   }
