@@ -7,6 +7,7 @@ import { JVM_FLAGS } from '../../../support/java.ts';
 import { isLong } from '../../../support/rounds.ts';
 import { run } from '../../../support/tarballs.ts';
 import { TOOLS } from '../../../support/tools.ts';
+import { jars } from '../../drivers/runners.ts';
 import { CLIENTS, useEndpoint } from './checkout.ts';
 
 /** A version of its own, so that the test replaces no client that you have installed. */
@@ -93,6 +94,18 @@ describe.runIf(isLong)('a Java service', { timeout: 900_000 }, () => {
     const own =
       /\/$|^(lockstep\/client|shaded\/lockstep)\/|^META-INF\/(services\/shaded\.lockstep\.|maven\/|[^/]+$)/;
     expect(files.filter((file) => !own.test(file))).toEqual([]);
+  });
+
+  it('finds a member by its name in Compose, after a name that does not resolve', async () => {
+    const project = newProject();
+    const program = `class Main { public static void main(String[] args) throws Exception {
+      System.out.print(lockstep.client.LockstepClient.builder().endpoints(args).connect().status().connected());
+    } }`;
+    writeFileSync(join(project, 'Main.java'), program);
+    writeFileSync(join(project, 'hosts'), '127.0.0.1 etcd_1\n');
+    const flags = [...JVM_FLAGS, '-Djdk.net.hosts.file=hosts', '-cp', jars('lockstep-java')];
+    const endpoints = ['gone', endpoint().replace('127.0.0.1', 'etcd_1')];
+    expect(await run(project, 'java', ...flags, 'Main.java', ...endpoints)).toBe('true');
   });
 
   it.for([

@@ -9,10 +9,14 @@ import java.util.List;
 import java.util.Locale;
 import java.util.regex.Pattern;
 
-/** A member's address as host:port, and how to secure the connection. */
-record Endpoint(String address, ChannelCredentials security) {
+/** A member's address, and how to secure the connection. */
+record Endpoint(String host, int port, ChannelCredentials security) {
   private static final Pattern FORM =
       Pattern.compile("(?:(https?)://)?((?:[\\w-]++\\.?)++|\\[[\\da-f:.]+\\])(?::(\\d{1,5}))?/?");
+
+  String address() {
+    return host + ":" + port;
+  }
 
   /** {@code tls} may be null. */
   static List<Endpoint> parseAll(String list, Tls tls) {
@@ -29,14 +33,13 @@ record Endpoint(String address, ChannelCredentials security) {
     Arguments.require(match.matches(), malformed);
     int port = match.group(3) == null ? 2379 : Integer.parseInt(match.group(3));
     Arguments.require(port > 0 && port < 65536, malformed);
-    var address = match.group(2) + ":" + port;
     try {
-      new URI("//" + address); // Checks an IPv6 address.
+      new URI("//" + match.group(2)); // Checks an IPv6 address.
     } catch (URISyntaxException cause) {
       throw new IllegalArgumentException(malformed, cause);
     }
     Arguments.require(tls == null || !"http".equals(match.group(1)), "Endpoint \"" + text + "\" contradicts tls");
-    if (tls != null) return new Endpoint(address, tls.credentials());
-    return new Endpoint(address, "https".equals(match.group(1)) ? TlsChannelCredentials.create() : InsecureChannelCredentials.create());
+    if (tls != null) return new Endpoint(match.group(2), port, tls.credentials());
+    return new Endpoint(match.group(2), port, "https".equals(match.group(1)) ? TlsChannelCredentials.create() : InsecureChannelCredentials.create());
   }
 }

@@ -60,7 +60,7 @@ final class Failure extends Exception {
   private static String describe(Status status) {
     if (status.getCode() == Status.Code.DEADLINE_EXCEEDED) return SILENCE;
     var cause = status.getCause();
-    if (cause != null) return cause.toString();
+    if (cause != null) return cause.toString().replaceFirst("^shaded\\.[\\w.$]+: ", ""); // Our copy of Netty means nothing to users.
     return status.getDescription() == null ? status.getCode().name() : status.getDescription();
   }
 }

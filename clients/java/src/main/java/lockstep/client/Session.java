@@ -6,15 +6,10 @@ import io.grpc.Attributes;
 import io.grpc.CallOptions;
 import io.grpc.ClientCall;
 import io.grpc.ClientStreamTracer;
-import io.grpc.Grpc;
 import io.grpc.ManagedChannel;
 import io.grpc.Metadata;
 import io.grpc.MethodDescriptor;
 import io.grpc.Status;
-import java.net.URI;
-import java.net.URISyntaxException;
-import java.util.List;
-import java.util.Map;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ExecutionException;
 import java.util.concurrent.atomic.AtomicBoolean;
@@ -29,9 +24,6 @@ import lockstep.wire.TxnResponse;
  * never applies.
  */
 final class Session {
-  /** A DNS name may stand for several members, and the first may be the silent one. */
-  private static final Map<String, ?> SHUFFLE_ADDRESSES =
-      Map.of("loadBalancingConfig", List.of(Map.of("pick_first", Map.of("shuffleAddressList", true))));
   private static final Metadata.Key<String> TOKEN = Metadata.Key.of("token", Metadata.ASCII_STRING_MARSHALLER);
   /** With this header, a member without a leader refuses requests, instead of stalling them. */
   private static final Metadata.Key<String> HAS_LEADER = Metadata.Key.of("hasleader", Metadata.ASCII_STRING_MARSHALLER);
@@ -42,15 +34,14 @@ final class Session {
   String token;
   private final ManagedChannel channel;
 
-  Session(Endpoint to, BiConsumer<Session, Failure> onFailure) throws Failure {
+  Session(Endpoint to, Addresses addresses, BiConsumer<Session, Failure> onFailure) throws Failure {
     address = to.address();
     watches = new Watches(this, failure -> onFailure.accept(this, failure));
     pipeline = new Pipeline(failure -> onFailure.accept(this, failure));
     try {
-      channel = Grpc.newChannelBuilder(new URI("dns", "", "/" + address, null).toString(), to.security())
-          .disableServiceConfigLookUp().defaultServiceConfig(SHUFFLE_ADDRESSES).directExecutor()
+      channel = addresses.newChannel().directExecutor()
           .userAgent("lockstep-client-java").maxInboundMessageSize(Integer.MAX_VALUE).build();
-    } catch (URISyntaxException | RuntimeException unusable) {
+    } catch (RuntimeException unusable) {
       throw new Failure(Status.UNAVAILABLE.withCause(unusable), true);
     }
   }

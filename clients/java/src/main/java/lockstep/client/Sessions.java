@@ -75,7 +75,7 @@ final class Sessions {
     NANOSECONDS.sleep(limits.backoff() / 2 + ThreadLocalRandom.current().nextLong(limits.backoff() / 2 + 1));
     Session opened = null;
     try {
-      opened = new Session(to, this::fail);
+      opened = new Session(to, Addresses.of(to, threads, limits.greeting()), this::fail);
       opened.token = settings.secret();
       if (settings.user() != null) opened.logIn(settings.user(), settings.password(), limits.login());
       opened.pipeline.open(opened, limits.greeting());
