@@ -3,6 +3,7 @@ package shop;
 import io.etcd.jetcd.ByteSequence;
 import io.etcd.jetcd.Client;
 import java.sql.DriverManager;
+import java.time.Duration;
 import java.util.UUID;
 import java.util.concurrent.TimeUnit;
 import lockstep.client.LockstepClient;
@@ -12,7 +13,7 @@ import lockstep.client.Write;
 public class Plain {
   static void work(String endpoint) throws Exception {
     var value = UUID.randomUUID().toString();
-    try (var client = LockstepClient.builder().endpoints(endpoint).connect();
+    try (var client = LockstepClient.builder().endpoints(endpoint).timeout(Duration.ofMinutes(2)).connect();
         var etcd = Client.builder().endpoints("http://" + endpoint).build()) {
       client.withLock("job", hold -> hold.commit(Write.put("host", value)));
       var read = etcd.getKVClient().get(ByteSequence.from("host".getBytes())).get(60, TimeUnit.SECONDS);

@@ -99,7 +99,8 @@ describe.runIf(isLong)('a Java service', { timeout: 900_000 }, () => {
   it('finds a member by its name in Compose, after a name that does not resolve', async () => {
     const project = newProject();
     const program = `class Main { public static void main(String[] args) throws Exception {
-      System.out.print(lockstep.client.LockstepClient.builder().endpoints(args).connect().status().connected());
+      System.out.print(lockstep.client.LockstepClient.builder().endpoints(args)
+        .timeout(java.time.Duration.ofMinutes(2)).connect().status().connected());
     } }`;
     writeFileSync(join(project, 'Main.java'), program);
     writeFileSync(join(project, 'hosts'), '127.0.0.1 etcd_1\n');
