@@ -76,7 +76,7 @@ describe.runIf(isLong)('a Java service', { timeout: 900_000 }, () => {
   async function expectBootToWork(project: string, jar: string): Promise<void> {
     const output = await expectToWork(project, '-jar', jar);
     expect(output).toMatch(/INFO.* lockstep +: Connected to 127/);
-    await run(project, 'java', '-Djarmode=tools', '-jar', jar, 'extract', '--destination=image');
+    await run(project, 'java', '-Djarmode=tools', '-jar', jar, 'extract', '--destination', 'image');
     await expectToWork(project, '-jar', 'image/shop-1.jar');
   }
 
