@@ -36,7 +36,7 @@ const dns = createSocket('udp4', (query, client) => {
     u16(0xc00c, SRV, 1, 0, 0, 6 + target.length, 0, 0, port),
     target,
   ]);
-  const missing = name.endsWith('broken.test') ? Code.ServerFailure : Code.NoSuchName;
+  const missing = /(broken|down)\.test$/.test(name) ? Code.ServerFailure : Code.NoSuchName;
   const head = u16(
     query.readUInt16BE(),
     0x8180 | (ports.length ? Code.Ok : missing),
@@ -56,7 +56,11 @@ afterAll(() => {
 
 function start(name: string, [peer = 0, etcd = 0, admin = 0]: number[], flags: string[]): Member {
   const resolver = `(await import('node:dns')).setServers(['127.0.0.1:${dns.address().port}'])`;
-  const env = { NODE_OPTIONS: `--import=data:text/javascript,${encodeURIComponent(resolver)}` };
+  const env = {
+    NODE_OPTIONS: `--import=data:text/javascript,${encodeURIComponent(resolver)}`,
+    LOCALDOMAIN: 'shop.svc.cluster.test down.test svc.cluster.test cluster.test',
+    RES_OPTIONS: 'ndots:5',
+  };
   const url = `http://127.0.0.1:${peer}`;
   const args = [
     ...[
@@ -113,13 +117,23 @@ it('forms a cluster from SRV records, and ignores the discovery flags afterwards
   expect(questions).toBe(0);
 }, 180_000);
 
+it('completes the domain from the search list, as in a pod', async () => {
+  const ports = await freePorts(3);
+  records.set('_etcd-server._tcp.etcd.shop.svc.cluster.test', [ports[0]!]);
+  // The name has fewer than five dots, so the search list comes first.
+  records.set('_etcd-server._tcp.etcd.shop.svc', [1]);
+  await healthy(start('pod', ports, ['--discovery-srv=etcd.shop.svc']));
+}, 120_000);
+
 it.each([
-  ['no records', 'empty.test', /_etcd-server\._tcp\.empty\.test has no SRV records/],
+  ['no records', 'empty.test.', /_etcd-server\._tcp\.empty\.test\.? has no SRV records/],
+  ['a search for a name that ends with a dot', 'etcd.shop.', /has no SRV records/],
   ['a failed lookup', 'broken.test', /lookup of .* failed \(ESERVFAIL\)/],
   ['records without this member', 'others.test', /lists localhost:1; .*--advertise-peer/],
   ['records for TLS without a certificate', 'tls.test', /has no --peer-cert-file/],
 ])('refuses %s', async (_, domain, message) => {
   records.set('_etcd-server._tcp.others.test', [1]).set('_etcd-server-ssl._tcp.tls.test', [1]);
+  records.set('_etcd-server._tcp.etcd.shop.svc.cluster.test', [1]);
   const member = start('lost', await freePorts(3), [`--discovery-srv=${domain}`]);
   await until(() => !member.running, 60_000);
   expect(member.output).toMatch(message);

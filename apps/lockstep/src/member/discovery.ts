@@ -8,6 +8,7 @@ import { type Address, formatAddress, parseAddress } from '../settings/option-va
 import { ownPeerListener, type Settings } from '../settings/settings.ts';
 import type { ServeSettings } from '../settings/sources.ts';
 import { discoveredList } from './initial-cluster.ts';
+import { searchedNames } from './search-list.ts';
 
 const FLAG = '--discovery-srv';
 const NO_RECORDS = ['ENOTFOUND', 'ENODATA'];
@@ -49,10 +50,10 @@ async function findPeers(
   domain: string,
 ): Promise<{ peers: Address[]; own: Address }> {
   const suffix = settings['discovery-srv-name'] && `-${settings['discovery-srv-name']}`;
-  const names = ['etcd-server', 'etcd-server-ssl'].map((one) => `_${one}${suffix}._tcp.${domain}`);
+  const services = ['etcd-server', 'etcd-server-ssl'].map((one) => `_${one}${suffix}._tcp.`);
   const usesTls = settings['peer-cert-file'] !== '';
-  const [name, otherName] = (usesTls ? names.reverse() : names) as [string, string];
-  const [peers, others] = await Promise.all([targetsOf(name), targetsOf(otherName)]);
+  const [service, otherService] = (usesTls ? services.reverse() : services) as [string, string];
+  const { name, otherName, peers, others } = await search(service, otherService, domain);
   const listed = peers.map(formatAddress);
   const stray = others.map(formatAddress).find((one) => !listed.includes(one));
   if (stray !== undefined) {
@@ -62,7 +63,6 @@ async function findPeers(
         'TLS between them, or none',
     );
   }
-  if (peers.length === 0) throw new Error(`${name} has no SRV records`);
   const advertised = parseAddress(settings['advertise-peer'] || ownPeerListener(settings))!;
   const own = await ownAmong(peers, advertised);
   if (own.length === 1) return { peers, own: own[0]! };
@@ -72,7 +72,32 @@ async function findPeers(
   );
 }
 
-/** A lookup that fails is an error: a partial list would bootstrap another cluster. */
+interface Records {
+  readonly name: string;
+  readonly peers: Address[];
+  /** The service with TLS if this member has none, and the reverse. */
+  readonly otherName: string;
+  readonly others: Address[];
+}
+
+/** From the first domain that has records. As in etcd, one that fails does not end the search. */
+async function search(service: string, otherService: string, domain: string): Promise<Records> {
+  const names = searchedNames(service + domain);
+  let failure: unknown;
+  for (const name of names) {
+    const otherName = otherService + name.slice(service.length);
+    try {
+      const [peers, others] = await Promise.all([targetsOf(name), targetsOf(otherName)]);
+      if (peers.length + others.length > 0) return { name, peers, otherName, others };
+    } catch (error) {
+      failure ??= error;
+    }
+  }
+  const searched = names.length > 1 ? ` (looked up: ${names.join(', ')})` : '';
+  throw failure ?? new Error(`${service}${domain} has no SRV records${searched}`);
+}
+
+/** Throws if the lookup fails: a partial list would bootstrap another cluster. */
 async function targetsOf(name: string): Promise<Address[]> {
   const records = await resolveSrv(name).catch((error: NodeJS.ErrnoException) => {
     if (NO_RECORDS.includes(error.code ?? '')) return [];
