@@ -1,5 +1,5 @@
 import { spawnSync } from 'node:child_process';
-import { mkdirSync, readdirSync, readFileSync } from 'node:fs';
+import { mkdirSync, readdirSync, readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { BIN, Cluster, MAIN, type Member } from '../../../support/cluster.ts';
@@ -97,6 +97,22 @@ describe.runIf(hasKdc)('Kerberos', () => {
     await expectLogged(/kvno 2/);
     ada = new Initiator(kdc, ADA);
     expect(await logIn(ada)).toBe('ok');
+  });
+
+  it.each([1, 300])("accepts the KDC's key version 7 as the keytab's %d", async (version) => {
+    // As in Active Directory, a keytab can hold several services, and two of them share a key.
+    const [twin, other] = [`host/localhost@${REALM}`, `http/localhost@${REALM}`];
+    const keytab = kdc.keytab(SERVICE);
+    kdc.admin(REALM, 'cpw', '-pw', 'word', SERVICE);
+    kdc.admin(REALM, 'modprinc', '-kvno', '7', SERVICE);
+    const key = `-k ${version} -e aes256-cts-hmac-sha1-96 -s ${REALM}zookeeperlocalhost\nword`;
+    const entries = [twin, SERVICE].map((name) => `addent -password -p ${name} ${key}`);
+    const input = [`rkt ${kdc.keytab(other)}`, ...entries, `wkt ${keytab}`, ''].join('\n');
+    rmSync(keytab);
+    spawnSync('ktutil', { input, env: { ...process.env, ...kdc.env } });
+    ada = new Initiator(kdc, ADA);
+    expect(await logIn(ada)).toBe('ok');
+    expect(await logIn(ada, { service: other })).toBe(AUTH_FAILED);
   });
 
   it('logs clock skew', async () => {

@@ -1,10 +1,10 @@
 // The calls into MIT Kerberos (RFC 2744). They block, so only the Kerberos process loads this file.
 import koffi from 'koffi';
+import { Keytab } from './keytab.ts';
 
 const LIBRARY = 'libgssapi_krb5.so.2';
-/** 1.2.840.113554.1.2.2, the mechanism, and below it the name type of a principal. */
+/** 1.2.840.113554.1.2.2, the mechanism. */
 const KERBEROS = '2a864886f712010202';
-const PRINCIPAL_NAME = `${KERBEROS}01`;
 const ACCEPT_ONLY = 2;
 const STATUS_KIND = { major: 1, minor: 2 };
 
@@ -21,12 +21,13 @@ type Call = (...args: unknown[]) => number;
 koffi.struct('Buffer', { length: 'size_t', value: 'void *' });
 koffi.struct('Oid', { length: 'uint32', elements: 'void *' });
 koffi.struct('OidSet', { count: 'size_t', elements: 'Oid *' });
+koffi.struct('Setting', { key: 'str', value: 'str' });
+koffi.struct('Store', { count: 'uint32', elements: 'Setting *' });
 
 /** The parameters after the minor status, which every function has first. */
 const SIGNATURES = {
-  gss_import_name: 'Buffer *, Oid *, _Out_ void **',
   gss_display_name: 'void *, _Out_ Buffer *, void *',
-  gss_acquire_cred: 'void *, uint32, OidSet *, int, _Out_ void **, void *, void *',
+  gss_acquire_cred_from: 'void *, uint32, OidSet *, int, Store *, _Out_ void **, void *, void *',
   gss_accept_sec_context:
     '_Inout_ void **, void *, Buffer *, void *, _Out_ void **, void *, _Out_ Buffer *, ' +
     'void *, void *, void *',
@@ -53,15 +54,13 @@ export class Gssapi {
     ]),
   );
 
+  #keytab: Keytab | undefined;
+
   /** Empty if krb5.conf names none. */
   defaultRealm(): string {
-    const call = (signature: string, ...args: unknown[]) => this.#library.func(signature)(...args);
-    const [context, realm]: [Handle, Handle] = [[null], [null]];
-    const code = call('int krb5_init_context(_Out_ void **)', context);
-    if (code !== 0) throw new Error(call('str krb5_get_error_message(void *, int)', null, code));
+    const realm: Handle = [null];
     // A process asks once, so the text is not freed.
-    call('int krb5_get_default_realm(void *, _Out_ str *)', context[0], realm);
-    call('void krb5_free_context(void *)', context[0]);
+    this.#library.func('int krb5_get_default_realm(void *, _Out_ str *)')(this.#context(), realm);
     return (realm[0] as string | null) ?? '';
   }
 
@@ -113,16 +112,25 @@ export class Gssapi {
     if (context[0] !== null) this.#call('gss_delete_sec_context', context, null);
   }
 
+  /** A new krb5_context, which lasts as long as the process. */
+  #context(): unknown {
+    const call = (signature: string, ...args: unknown[]) => this.#library.func(signature)(...args);
+    const context: Handle = [null];
+    const code = call('int krb5_init_context(_Out_ void **)', context);
+    if (code !== 0) throw new Error(call('str krb5_get_error_message(void *, int)', null, code));
+    return context[0];
+  }
+
   #credentials(principal: string): Handle {
-    const [name, credentials]: [Handle, Handle] = [[null], [null]];
-    this.#call('gss_import_name', input(Buffer.from(principal)), oid(PRINCIPAL_NAME), name);
-    try {
+    this.#keytab ??= new Keytab(this.#library, this.#context());
+    return this.#keytab.withKeysOf(principal, (copy) => {
+      const credentials: Handle = [null];
       const mechanisms = { count: 1, elements: oid(KERBEROS) };
-      this.#call('gss_acquire_cred', name[0], 0, mechanisms, ACCEPT_ONLY, credentials, null, null);
+      const store = { count: 1, elements: { key: 'keytab', value: copy } };
+      const rest = [mechanisms, ACCEPT_ONLY, store, credentials, null, null];
+      this.#call('gss_acquire_cred_from', null, 0, ...rest);
       return credentials;
-    } finally {
-      this.#call('gss_release_name', name);
-    }
+    });
   }
 
   /** Any status but "complete" is a failure: Kerberos needs only one token from a client. */
