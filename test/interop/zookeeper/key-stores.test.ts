@@ -1,13 +1,15 @@
 import { execFileSync } from 'node:child_process';
+import { once } from 'node:events';
 import { copyFileSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import type { TLSSocket } from 'node:tls';
+import { connect, createServer, type TLSSocket } from 'node:tls';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
+import { JavaKeyStore } from '../../../apps/lockstep/src/settings/key-store.ts';
 import { openSecurity } from '../../../apps/lockstep/src/settings/security.ts';
 import { readServeSettings } from '../../../apps/lockstep/src/settings/sources.ts';
 import { temporaryDirectory } from '../../support/directories.ts';
 import { Ensemble } from '../../support/ensemble.ts';
-import { addKey, STORE_PASSWORD, storeLines, trust } from '../../support/keytool.ts';
+import { addKey, keytool, STORE_PASSWORD, storeLines, trust } from '../../support/keytool.ts';
 import { freePort } from '../../support/ports.ts';
 import { testsWith } from '../../support/tools.ts';
 import { SocketClient } from '../../support/zookeeper.ts';
@@ -72,6 +74,61 @@ describe.runIf(testsWith('keytool'))('Java key stores', () => {
     openssl(`pkcs12 -export ${parts} -out chain.p12 -passout pass:${password}${flags}`);
     const { own } = open('chain.p12', 'trust.jks', [`ssl.keyStore.password=${password}`]);
     expect(own.map(String)).toEqual(['leaf', 'issuer', 'root'].map(pem));
+  });
+
+  it.each([
+    ['Ed25519', 'jks'],
+    ['Ed25519', 'p12'],
+    ['RSASSA-PSS', 'jks'],
+    ['RSASSA-PSS', 'p12'],
+    ['RSA -sigalg RSASSA-PSS', 'p12'],
+  ])('a key of -keyalg %s in a .%s serves TLS', async (algorithm, type) => {
+    const name = `${algorithm.replace(/\W/g, '')}-${type}`.toLowerCase();
+    const [store, trustStore] = [`${name}.${type}`, `trust-${name}.${type}`];
+    await addKey(directory, store, name, algorithm);
+    await trust(directory, store, name, trustStore);
+    const ca = readFileSync(at(`${name}.crt`), 'utf8').replace(/\r/g, '');
+    const { own, trusted } = open(store, trustStore);
+    expect([own.join(''), trusted.join('')]).toEqual([ca, ca]);
+
+    const settings = { name: 'ssl.keyStore', location: store, password: STORE_PASSWORD };
+    const pem = new JavaKeyStore({ ...settings, passwordPath: undefined }).toPem(
+      readFileSync(at(store)),
+    );
+    const port = await freePort();
+    const server = createServer({ cert: pem, key: pem }, (socket) => socket.end());
+    onTestFinished(() => void server.close());
+    await once(server.listen(port, '127.0.0.1'), 'listening');
+    await once(connect({ host: '127.0.0.1', port, ca }).resume(), 'end');
+  });
+
+  it('a secret key beside the private key is ignored', async () => {
+    copyFileSync(at('two.p12'), at('secret.p12'));
+    await keytool(directory, 'secret.p12', '-genseckey -alias aes -keyalg AES -keysize 128');
+    expect(open('secret.p12', 'trust.p12').own[0]!.subject).toBe('CN=two');
+  });
+
+  it.each(['DSA', 'ED448'])('a key of -keyalg %s, which fails in TLS, is refused', async (type) => {
+    await addKey(directory, `${type}.jks`, 'rare', type);
+    expect(() => open(`${type}.jks`, 'trust.jks')).toThrow(new RegExp(`${type},.*-genkeypair`));
+  });
+
+  it.each([
+    ['JCEKS', '-deststoretype JCEKS'],
+    ['a rare MAC', '-deststoretype PKCS12 -J-Dkeystore.pkcs12.macAlgorithm=HmacPBESHA224'],
+  ])('a store with %s opens after the command in the error', (_, flags) => {
+    const [rare, input] = [`rare-${flags.length}.p12`, `${STORE_PASSWORD}\n`.repeat(3)];
+    const run = (words: string) =>
+      execFileSync('keytool', words.split(' '), { cwd: directory, input, stdio: 'pipe' });
+    run(`-importkeystore -srckeystore two.p12 -destkeystore ${rare} ${flags}`);
+    let advice = '';
+    try {
+      open(rare, 'trust.jks');
+    } catch (error) {
+      advice = /`keytool (.*?)`/.exec((error as Error).message)![1]!;
+    }
+    run(advice.replace('STORE', rare).replace('new.jks', `${rare}.jks`));
+    expect(open(`${rare}.jks`, 'trust.jks').own[0]!.subject).toBe('CN=two');
   });
 
   it.each(['', '\n', '\r\n'])('passwordPath takes precedence, with the line end %j', (end) => {

@@ -1,8 +1,9 @@
 // Decodes JKS and PKCS #12 files. The libraries load at the first use, since few members need them.
-import { pbkdf2Sync, X509Certificate } from 'node:crypto';
+import { createHash, createPrivateKey, X509Certificate } from 'node:crypto';
 import { createRequire } from 'node:module';
 import type * as Jks from 'jks-js';
 import type Forge from 'node-forge';
+import { type Bag, readBags } from './pkcs12.ts';
 
 export interface StoreEntries {
   readonly keys: readonly KeyEntry[];
@@ -18,8 +19,10 @@ export interface KeyEntry {
 
 const MAGIC = { jks: 'feedfeed', jceks: 'cececece' };
 const DER_SEQUENCE = 0x30;
-/** The attribute with which Java marks a trusted certificate in PKCS #12. */
-const TRUSTED_USAGE = '2.16.840.1.113894.746875.1.1';
+const SHA1_BYTES = 20;
+const CONVERT =
+  'convert it with `keytool -importkeystore -noprompt -srckeystore STORE -destkeystore new.jks ' +
+  '-deststoretype JKS`';
 
 const load = (name: string): unknown => createRequire(import.meta.url)(name);
 
@@ -32,7 +35,7 @@ export class WrongPassword extends Error {}
 export function readStoreEntries(bytes: Buffer, password: string): StoreEntries {
   const magic = bytes.subarray(0, 4).toString('hex');
   if (magic === MAGIC.jceks) {
-    throw new Error('is a JCEKS store; convert it to PKCS12 with `keytool -importkeystore`');
+    throw new Error(`is a JCEKS store; ${CONVERT}`);
   }
   if (magic !== MAGIC.jks && bytes[0] !== DER_SEQUENCE) {
     const advice = bytes.includes('-----BEGIN ')
@@ -44,8 +47,10 @@ export function readStoreEntries(bytes: Buffer, password: string): StoreEntries 
     return magic === MAGIC.jks ? readJks(bytes, password) : readPkcs12(bytes, password);
   } catch (error) {
     const { message } = error as Error;
-    if (/password|failed to decrypt/i.test(message)) throw new WrongPassword();
-    throw new Error(`is damaged, incomplete or in an unsupported format (${message})`);
+    if (/password/i.test(message)) throw new WrongPassword();
+    throw new Error(
+      `is damaged, incomplete or in an unsupported format (${message}); if Java opens it, ${CONVERT}`,
+    );
   }
 }
 
@@ -55,18 +60,16 @@ function readJks(bytes: Buffer, password: string): StoreEntries {
   const keyOf = ({ alias, chain, protectedPrivateKey }: Jks.KeyEntry): KeyEntry => ({
     alias,
     toPem() {
-      const certificates = chain.map(({ value }) => new X509Certificate(value)).join('');
-      try {
-        return certificates + jks.decrypt(protectedPrivateKey, password);
-      } catch (error) {
-        if ((error as Error).message !== 'Cannot recover key') {
-          throw new Error('has a key that is neither RSA nor EC; convert the store to PKCS12');
-        }
-        if (password === '') throw new WrongPassword();
-        throw new Error(
-          "has a key whose password differs from the store's; change it with `keytool -keypasswd`",
+      const key = decryptJksKey(protectedPrivateKey, password);
+      if (key !== undefined)
+        return pemOf(
+          chain.map(({ value }) => new X509Certificate(value)),
+          key,
         );
-      }
+      if (password === '') throw new WrongPassword();
+      throw new Error(
+        "has a key whose password differs from the store's; change it with `keytool -keypasswd`",
+      );
     },
   });
   return {
@@ -75,47 +78,54 @@ function readJks(bytes: Buffer, password: string): StoreEntries {
   };
 }
 
-function loadForge(): typeof Forge {
-  const forge = load('node-forge') as typeof Forge;
-  // The library drops the attributes that it has no name for.
-  forge.pki.oids[TRUSTED_USAGE] = 'trustedUsage';
-  // Its own PBKDF2 is JavaScript, which stalls a member at a reload, and misreads non-ASCII text.
-  const pbkdf2 = (
-    text: string,
-    salt: string,
-    count: number,
-    size: number,
-    md: Forge.md.MessageDigest,
-  ) => pbkdf2Sync(text, Buffer.from(salt, 'latin1'), count, size, md.algorithm).toString('latin1');
-  Object.assign(forge.pkcs5, { pbkdf2 });
-  return forge;
+/**
+ * Returns the key in PKCS #8, or undefined for a wrong password. jks-js would return only RSA and
+ * EC keys whole. JKS stores a salt, the key XOR a chain of SHA-1 digests, and a digest of the key.
+ */
+function decryptJksKey(encrypted: Buffer, password: string): Buffer | undefined {
+  const { asn1 } = load('node-forge') as typeof Forge;
+  const [, data] = asn1.fromDer(encrypted.toString('latin1')).value as Forge.asn1.Asn1[];
+  const bytes = Buffer.from(data!.value as string, 'latin1');
+  const secret = Buffer.from(password, 'utf16le').swap16();
+  const digestOf = (part: Buffer): Buffer =>
+    createHash('sha1').update(secret).update(part).digest();
+  const key = bytes.subarray(SHA1_BYTES, -SHA1_BYTES);
+  let mask: Buffer = bytes.subarray(0, SHA1_BYTES);
+  for (let i = 0; i < key.length; i++) {
+    if (i % SHA1_BYTES === 0) mask = digestOf(mask);
+    key[i]! ^= mask[i % SHA1_BYTES]!;
+  }
+  return digestOf(key).equals(bytes.subarray(-SHA1_BYTES)) ? key : undefined;
 }
 
 function readPkcs12(bytes: Buffer, password: string): StoreEntries {
-  const { asn1, pki, pkcs12 } = loadForge();
-  const bags = pkcs12
-    .pkcs12FromAsn1(asn1.fromDer(bytes.toString('latin1')), password)
-    .safeContents.flatMap(({ safeBags }) => safeBags);
-  // The library decodes RSA keys and certificates, and leaves all others in `asn1`.
-  const certificateOf = ({ cert, asn1: other }: Forge.pkcs12.Bag): X509Certificate => {
-    const der = asn1.toDer(cert ? pki.certificateToAsn1(cert) : other).getBytes();
-    return new X509Certificate(Buffer.from(der, 'latin1'));
-  };
-  const certificateBags = bags.filter(({ type }) => type === pki.oids.certBag);
-  const keyOf = ({ key, asn1: other, attributes }: Forge.pkcs12.Bag): KeyEntry => ({
-    alias: attributes.friendlyName?.[0] ?? 'without an alias',
+  const bags = readBags(load('node-forge') as typeof Forge, bytes, password);
+  const certificates = bags.filter(({ kind }) => kind === 'certificate');
+  const certificateOf = ({ der }: Bag): X509Certificate => new X509Certificate(der);
+  const keyOf = ({ der, alias = 'without an alias', keyId }: Bag): KeyEntry => ({
+    alias,
     toPem() {
-      const id = attributes.localKeyId?.[0];
-      const own = certificateBags.find((bag) => bag.attributes.localKeyId?.[0] === id);
+      const own = certificates.find((bag) => bag.keyId === keyId);
       if (own === undefined) throw new Error('has no certificate for its key');
-      const chain = chainOf(certificateOf(own), certificateBags.map(certificateOf));
-      return chain.join('') + (key ? pki.privateKeyToPem(key) : pki.privateKeyInfoToPem(other));
+      return pemOf(chainOf(certificateOf(own), certificates.map(certificateOf)), der);
     },
   });
   return {
-    keys: bags.filter(({ type }) => type !== pki.oids.certBag).map(keyOf),
-    trusted: certificateBags.filter((bag) => 'trustedUsage' in bag.attributes).map(certificateOf),
+    keys: bags.filter(({ kind }) => kind === 'key').map(keyOf),
+    trusted: certificates.filter(({ isTrusted }) => isTrusted).map(certificateOf),
   };
+}
+
+function pemOf(chain: readonly X509Certificate[], pkcs8: Buffer): string {
+  const key = createPrivateKey({ key: pkcs8, format: 'der', type: 'pkcs8' });
+  const type = key.asymmetricKeyType;
+  if (type === 'dsa' || type === 'ed448') {
+    throw new Error(
+      `has a key of the type ${type.toUpperCase()}, with which Node.js cannot serve TLS; ` +
+        'make a new key with `keytool -genkeypair -keyalg RSA`',
+    );
+  }
+  return chain.join('') + key.export({ format: 'pem', type: 'pkcs8' });
 }
 
 /** PKCS #12 keeps certificates in any order, and does not say which belong to a key's chain. */
