@@ -2,6 +2,7 @@
 import { BinaryWriter, WireType } from '@bufbuild/protobuf/wire';
 import { describe, expect, it } from 'vitest';
 import { AlarmRequest_AlarmAction as Action, AlarmType } from '../src/gen/rpc.ts';
+import { type Membership, memberChangeOf, membersAfter } from '../src/migration/members.ts';
 import { type Applied, findUnapplied } from '../src/migration/unapplied.ts';
 import type { WalEntry } from '../src/migration/wal.ts';
 
@@ -24,7 +25,9 @@ const memberChange = (kind: number, id: number, context: object): Entry => ({
   type: 1,
   data: message({ 2: kind, 3: id, 4: JSON.stringify({ id, ...context }) }),
 });
-const add = (id: number) => memberChange(0, id, { peerURLs: ['http://c:2380'] });
+const add = (id: number, url = 'http://c:2380', isLearner = false) =>
+  memberChange(isLearner ? 3 : 0, id, { peerURLs: [url], isLearner });
+const remove = (id: number): Entry => ({ type: 1, data: message({ 2: 1, 3: id }) });
 const promote = (id: number) => memberChange(0, id, { isPromote: true });
 const update = (id: number, ...peerURLs: string[]) => memberChange(2, id, { peerURLs });
 const announce = (id: number, name: string) => request(1301, { 1: id, 2: message({ 1: name }) });
@@ -44,11 +47,6 @@ const DATABASE: Applied = {
   revision: 9,
   compacted: 1,
   leases: new Map([[BigInt(LEASE), 60]]),
-  members: [
-    { id: BigInt(VOTER), name: 'a', peerUrls: ['http://a:2380'], isLearner: false },
-    { id: BigInt(LEARNER), name: 'b', peerUrls: ['http://b:2380'], isLearner: true },
-  ],
-  removedMembers: new Set([BigInt(REMOVED)]),
   isAuthEnabled: false,
   isFull: false,
   live: () => [],
@@ -62,13 +60,6 @@ const missingIn = (entries: readonly Entry[]): number | undefined =>
 
 describe("an entry after the index of etcd's database", () => {
   it.each<[string, Entry[], number]>([
-    ['changes a peer URL', [update(VOTER, 'http://new:2380')], 1],
-    ['adds a peer URL', [update(VOTER, 'http://a:2380', 'http://new:2380')], 1],
-    ['changes a peer URL again', [update(VOTER, 'http://a:2380'), update(VOTER, 'http://x:1')], 2],
-    ['promotes a learner', [promote(LEARNER)], 1],
-    ['adds a member', [add(0xd4)], 1],
-    ['renames a member', [announce(VOTER, 'new')], 1],
-    ['renames a member through the v2 API', [announceV2(VOTER, 'new')], 1],
     ['raises the alarm CORRUPT', [alarm(Action.ACTIVATE, AlarmType.CORRUPT)], 1],
     [
       'raises the alarm CORRUPT, and only another alarm is disarmed',
@@ -94,10 +85,6 @@ describe("an entry after the index of etcd's database", () => {
   });
 
   it.each<[string, Entry[]]>([
-    ['the last peer URL', [update(VOTER, 'http://old:2380'), update(VOTER, 'http://a:2380')]],
-    ['the promotion', [promote(VOTER)]],
-    ['the removal', [add(REMOVED), update(REMOVED, 'http://x:1'), announce(REMOVED, 'c')]],
-    ['the last name', [announceV2(VOTER, 'old'), announce(VOTER, 'a'), announceV2(LEARNER, 'b')]],
     [
       'no alarm left',
       [alarm(Action.ACTIVATE, AlarmType.CORRUPT), alarm(Action.DEACTIVATE, AlarmType.CORRUPT)],
@@ -107,5 +94,54 @@ describe("an entry after the index of etcd's database", () => {
     ['all but a key of the v2 API', [putV2('/1/key', 'value')]],
   ])('is not missing if the database has %s', (_, entries) => {
     expect(missingIn(entries)).toBeUndefined();
+  });
+});
+
+describe("the members after entries of etcd's log", () => {
+  const BEFORE: Membership = {
+    members: [
+      { id: BigInt(VOTER), name: 'a', peerUrls: ['http://a:2380'], isLearner: false },
+      { id: BigInt(LEARNER), name: 'b', peerUrls: ['http://b:2380'], isLearner: true },
+    ],
+    removed: [BigInt(REMOVED)],
+  };
+  const [A, B, NEW] = ['a http://a:2380', 'b http://b:2380 learner', 0xd4];
+  const after = (entries: Entry[], stored = BEFORE): string[] => {
+    const changes = entries.flatMap(({ type, data }) => memberChangeOf(type, data) ?? []);
+    return membersAfter(BEFORE, changes, stored).map(
+      ({ name, peerUrls, isLearner }) => `${name} ${peerUrls}${isLearner ? ' learner' : ''}`,
+    );
+  };
+
+  it.each<[string, Entry[], string[]]>([
+    ['the last URLs', [update(VOTER, 'x'), update(VOTER, 'y', 'z')], ['a y,z', B]],
+    ["a URL beside the member's own", [update(VOTER, 'http://a:2380', 'x')], [`${A},x`, B]],
+    ['a promotion', [promote(LEARNER), promote(VOTER)], [A, 'b http://b:2380']],
+    ['a member that has not started', [add(NEW, 'x')], [A, B, ' x']],
+    ['a new name', [announceV2(VOTER, 'old'), announce(VOTER, 'new')], ['new http://a:2380', B]],
+    ['a name from the v2 API', [add(NEW, 'x'), announceV2(NEW, 'd')], [A, B, 'd x']],
+    ['a removal', [remove(LEARNER), announce(LEARNER, 'b'), add(LEARNER)], [A]],
+    [
+      'a learner in the place of another',
+      [remove(LEARNER), add(NEW, 'x', true)],
+      [A, ' x learner'],
+    ],
+  ])('have %s', (_, entries, members) => {
+    expect(after(entries)).toEqual(members);
+  });
+
+  it.each<[string, Entry[]]>([
+    ['a removed id', [add(REMOVED), update(REMOVED, 'x'), announce(REMOVED, 'c')]],
+    ['an id that exists', [add(VOTER)]],
+    ['an unknown id', [update(NEW, 'x'), promote(NEW), remove(NEW)]],
+    ["another member's URL", [add(NEW, 'http://a:2380'), update(LEARNER, 'http://a:2380')]],
+    ['a second learner', [add(NEW, 'x', true)]],
+  ])('are unchanged by %s, which etcd refuses', (_, entries) => {
+    expect(after(entries)).toEqual([A, B]);
+  });
+
+  it('have a second learner that the database knows', () => {
+    const stored = { members: [], removed: [BigInt(NEW)] };
+    expect(after([add(NEW, 'x', true)], stored)).toEqual([A, B, ' x learner']);
   });
 });

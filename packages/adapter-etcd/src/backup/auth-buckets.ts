@@ -1,7 +1,11 @@
 import { BinaryReader, BinaryWriter } from '@bufbuild/protobuf/wire';
 import { type ByteString, fromByteString, toByteString, utf8Bytes } from '@lockstep/model';
 import type { ImportedRecord, StateReader } from '@lockstep/state-machine';
-import { type Permission_Type, Permission as PermissionMessage } from '../gen/auth.ts';
+import {
+  type Permission_Type,
+  Permission as PermissionMessage,
+  UserAddOptions,
+} from '../gen/auth.ts';
 import { AUTH, rolesOf, usersOf } from '../state/auth/keyspaces.ts';
 import {
   type AuthRecord,
@@ -68,8 +72,10 @@ export function authRecords(file: BoltReader): ImportedRecord<AuthRecord>[] {
   let { lastPrincipal } = INITIAL_SETTINGS;
   for (const [name, value] of file.rows('authUsers')) {
     const fields = fieldsOf(value);
-    // A user without a password has an empty hash.
-    const password = toByteString(fields.find(([field]) => field === 2)?.[1] ?? new Uint8Array(0));
+    const only = (wanted: number): Uint8Array =>
+      fields.find(([field]) => field === wanted)?.[1] ?? new Uint8Array(0);
+    // etcd 3.4 stores a new password even for a user with the option, and then refuses it.
+    const password = UserAddOptions.decode(only(4)).noPassword ? '' : toByteString(only(2));
     const roles = fields.filter(([field]) => field === 3).map(([, role]) => toByteString(role));
     const principal = ++lastPrincipal;
     const user = { kind: 'user', principal, password: password || undefined, roles } as const;

@@ -71,7 +71,7 @@ function findNewest(file: BoltReader): Newest {
 export const isTombstone = (version: Buffer): boolean => version.length === TOMBSTONE_KEY_BYTES;
 
 export const compactedRevision = (file: BoltReader): Revision =>
-  Math.max(revisionOf(file, 'scheduledCompactRev'), revisionOf(file, 'finishedCompactRev'));
+  Math.max(1, revisionOf(file, 'scheduledCompactRev'), revisionOf(file, 'finishedCompactRev'));
 
 export function checkVersion(kv: KeyValue, stored: Revision): void {
   checkRevisions(kv, stored);

@@ -5,6 +5,7 @@
 // entries need not be missing: etcd 3.4 moves that index only when a key or a user changes. So each
 // later entry is tried against the database. If none would change it, it is complete. An entry
 // that etcd refused for a reason unknown here, such as a permission, counts as missing.
+// Changes of members are left to members.ts.
 import { type ByteString, type Revision, toByteString } from '@lockstep/model';
 import { KeyValue } from '../gen/kv.ts';
 import {
@@ -24,13 +25,7 @@ import {
 } from '../gen/rpc.ts';
 import { contains, keyRange } from '../wire/key-range.ts';
 import { bytesOf, readFields } from './fields.ts';
-import {
-  type EtcdMember,
-  type MemberChange,
-  readAnnouncement,
-  readConfChange,
-  readV2Announcement,
-} from './members.ts';
+import { EntryType, MemberField } from './members.ts';
 import type { WalEntry } from './wal.ts';
 
 /** What the database holds. It has no alarm CORRUPT. */
@@ -39,8 +34,6 @@ export interface Applied {
   readonly compacted: Revision;
   /** The TTL of each lease, in seconds. */
   readonly leases: ReadonlyMap<bigint, number>;
-  readonly members: readonly EtcdMember[];
-  readonly removedMembers: ReadonlySet<bigint>;
   readonly isAuthEnabled: boolean;
   /** The alarm NOSPACE is raised. */
   readonly isFull: boolean;
@@ -51,7 +44,6 @@ export interface Applied {
 /** The fields of etcd's InternalRaftRequest. */
 const Field = {
   Id: 1,
-  V2: 2,
   Put: 4,
   DeleteRange: 5,
   Txn: 6,
@@ -62,15 +54,13 @@ const Field = {
   Header: 100,
   AuthEnable: 1000,
   AuthDisable: 1011,
-  Announcement: 1301,
 } as const;
 
-/** Reads, logins, lease checkpoints, and etcd's versions. None is restored. */
+/** Reads, logins, lease checkpoints, etcd's versions, and members' names. */
 const WITHOUT_DATA: ReadonlySet<number> = new Set([
-  3, 11, 1012, 1013, 1102, 1106, 1107, 1202, 1300, 1302, 9900,
+  3, 11, 1012, 1013, 1102, 1106, 1107, 1202, 1300, 1301, 1302, 9900,
 ]);
 
-const EntryType = { Request: 0, MemberChange: 1 } as const;
 const LEASE_SECONDS_MAX = 9_000_000_000;
 const NO_KEY = KeyValue.decode(new Uint8Array(0));
 
@@ -83,7 +73,7 @@ export function findUnapplied(entries: readonly WalEntry[], applied: Applied): n
 class Trial {
   readonly #applied: Applied;
   /**
-   * The last entry for each thing that entries overwrite, such as a lease or a member's URLs.
+   * The last entry for each thing that entries overwrite, such as a lease or an alarm.
    * Earlier ones may have been applied too, so only this one must show in the database.
    */
   readonly #last = new Map<string, { readonly index: number; readonly isShown: boolean }>();
@@ -99,14 +89,10 @@ class Trial {
   }
 
   changes({ type, data, index }: WalEntry): boolean {
-    if (type === EntryType.MemberChange) return this.#changesMember(readConfChange(data), index);
-    if (type !== EntryType.Request) return true;
+    if (type !== EntryType.Request) return type !== EntryType.MemberChange;
     const fields = readFields(data);
-    if (fields[Field.V2] !== undefined) {
-      // The other keys of the v2 API are not in the database, and do not carry over.
-      const announcement = readV2Announcement(fields);
-      return announcement !== undefined && this.#changesMember(announcement, index);
-    }
+    // The keys of the v2 API are not in the database, and do not carry over.
+    if (fields[MemberField.V2] !== undefined) return false;
     return Object.keys(fields)
       .map(Number)
       .filter((field) => field !== Field.Id && field !== Field.Header && !WITHOUT_DATA.has(field))
@@ -121,24 +107,6 @@ class Trial {
   #overwrites(subject: string, index: number, isShown: boolean): false {
     this.#last.set(subject, { index, isShown });
     return false;
-  }
-
-  #changesMember(change: MemberChange, index: number): boolean {
-    const { id } = change;
-    const member = this.#applied.members.find((one) => one.id === id);
-    if (member === undefined) return change.kind === 'add' && !this.#applied.removedMembers.has(id);
-    switch (change.kind) {
-      case 'add':
-        return false;
-      case 'remove':
-        return true;
-      case 'promote':
-        return member.isLearner;
-      case 'update':
-        return this.#overwrites(`URLs ${id}`, index, `${change.peerUrls}` === `${member.peerUrls}`);
-      case 'announce':
-        return this.#overwrites(`name ${id}`, index, change.name === member.name);
-    }
   }
 
   #grantChanges({ ID, TTL }: LeaseGrantRequest, index: number): boolean {
@@ -182,8 +150,6 @@ class Trial {
       }
       case Field.Alarm:
         return this.#alarmChanges(AlarmRequest.decode(request), index);
-      case Field.Announcement:
-        return this.#changesMember(readAnnouncement(request), index);
       case Field.AuthEnable:
         return !this.#applied.isAuthEnabled;
       case Field.AuthDisable:

@@ -26,14 +26,21 @@ export class Versions {
   /** What the row counts against the quota. */
   readonly #sizes: number[] = [];
 
-  constructor(file: BoltReader) {
+  /**
+   * Unless `keepsDeletions`, a compaction at revision 7 may remove the deletions of revision 7 too,
+   * as its last step. Then only members that stopped before that step have them. So if revision 7
+   * has no put, the history starts at 8 for all, and a watcher from 7 is told that it is compacted.
+   */
+  constructor(file: BoltReader, keepsDeletions: boolean) {
     this.#file = file;
-    this.compacted = compactedRevision(file);
+    const compacted = compactedRevision(file);
+    let isWhole = keepsDeletions || compacted === 1;
     const newest = new Map<ByteString, number>();
-    let revision = this.compacted;
+    let revision = compacted;
     for (const [version, value] of file.rows('key')) {
       const own = readRevision(version);
       revision = Math.max(revision, own);
+      if (own === compacted && !isTombstone(version)) isWhole = true;
       const kv = KeyValue.decode(value);
       const key = toByteString(kv.key);
       const before = newest.get(key);
@@ -49,7 +56,8 @@ export class Versions {
       const lease = kv.lease === 0n ? 0 : LEASE_ID_BYTES;
       this.#sizes.push(RECORD_OVERHEAD_BYTES + key.length + kv.value.length + lease);
     }
-    this.revision = revision;
+    this.compacted = isWhole ? compacted : compacted + 1;
+    this.revision = Math.max(revision, this.compacted);
     this.keys = newest.size;
   }
 

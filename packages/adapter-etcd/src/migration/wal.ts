@@ -4,6 +4,7 @@
 // The unused end of a file is zeros.
 import { crc32c } from '@lockstep/model';
 import { bytesOf, type Fields, idOf, numberOf, readFields } from './fields.ts';
+import { type MemberChange, memberChangeOf } from './members.ts';
 
 export interface WalFiles {
   /** Everything in the log's directory. */
@@ -28,8 +29,12 @@ export interface Wal {
   readonly last: { readonly index: number; readonly term: number };
   /** The index of the newest Raft snapshot, which replaces the entries up to it. */
   readonly snapshotIndex: number;
-  /** The entries after the given index, committed or not. */
+  /** More may be committed: etcd does not sync its log for this index alone. */
+  readonly committed: number;
+  /** The entries after `applied`, committed or not. */
   readonly entries: readonly WalEntry[];
+  /** The changes of members after `from`, committed or not. */
+  readonly memberChanges: readonly { readonly index: number; readonly change: MemberChange }[];
 }
 
 const RecordType = { Metadata: 1, Entry: 2, State: 3, Crc: 4, Snapshot: 5 } as const;
@@ -39,43 +44,54 @@ const ZEROS = Buffer.alloc(64 * 1024);
 
 export const isWalFile = (name: string): boolean => NAME.test(name);
 
-/** Reads the files that can hold entries after `applied`. Throws if one is damaged or missing. */
-export function readWal(files: WalFiles, applied: number): Wal {
+/** Reads the files that can hold entries after `from`. Throws if one is damaged or missing. */
+export function readWal(files: WalFiles, applied: number, from: number = applied): Wal {
   const entries: WalEntry[] = [];
-  let [term, snapshotIndex] = [0, 0];
+  const memberChanges: Wal['memberChanges'][number][] = [];
+  let [term, committed, snapshotIndex] = [0, 0, 0];
+  /** No entry is missing between `from` and this one. */
+  let reached = from;
   let last = { index: 0, term: 0 };
   let metadata: Fields = [];
-  for (const [type, fields] of recordsOf(files, neededFiles(files.names, applied))) {
+  for (const [type, fields] of recordsOf(files, neededFiles(files.names, from))) {
     if (type === RecordType.Metadata) metadata = fields;
-    else if (type === RecordType.State) term = numberOf(fields[1]);
+    else if (type === RecordType.State)
+      [term, committed] = [numberOf(fields[1]), numberOf(fields[3])];
     else if (type === RecordType.Snapshot) {
       const snapshot = { index: numberOf(fields[1]), term: numberOf(fields[2]) };
       snapshotIndex = Math.max(snapshotIndex, snapshot.index);
       if (snapshot.index > last.index) last = snapshot;
     } else if (type === RecordType.Entry) {
       last = { index: numberOf(fields[3]), term: numberOf(fields[2]) };
-      const position = last.index - applied - 1;
+      const { index } = last;
       // The caller refuses a log whose snapshot is ahead of the database, with a better reason.
       if (snapshotIndex > applied) continue;
-      if (position > entries.length) throw new Error(`entry ${last.index - 1} is missing`);
+      if (index > reached + 1) throw new Error(`entry ${index - 1} is missing`);
+      reached = Math.max(from, index);
       // A new leader's entry replaces the one at its index, and all after it.
-      entries.length = Math.max(0, position);
-      if (position >= 0) {
-        entries.push({ ...last, type: numberOf(fields[1]), data: bytesOf(fields[4]) });
-      }
+      entries.length = Math.max(0, index - applied - 1);
+      while ((memberChanges.at(-1)?.index ?? 0) >= index) memberChanges.pop();
+      if (index <= from) continue;
+      const entry = { ...last, type: numberOf(fields[1]), data: bytesOf(fields[4]) };
+      if (index > applied) entries.push(entry);
+      const change = memberChangeOf(entry.type, entry.data);
+      if (change !== undefined) memberChanges.push({ index, change });
     } else throw new Error(`it has a record of the unknown type ${type}`);
   }
   const [memberId, clusterId] = [idOf(metadata[1]), idOf(metadata[2])];
   if (memberId === 0n) throw new Error('it names no member');
-  return { memberId, clusterId, term, last, snapshotIndex, entries };
+  if (reached < snapshotIndex && snapshotIndex <= applied) {
+    throw new Error(`the snapshot of entry ${snapshotIndex} is missing`);
+  }
+  return { memberId, clusterId, term, last, snapshotIndex, committed, entries, memberChanges };
 }
 
-function neededFiles(all: readonly string[], applied: number): string[] {
+function neededFiles(all: readonly string[], from: number): string[] {
   const names = all.filter(isWalFile).sort();
   const partOf = (name: string, part: 1 | 2): number =>
     Number.parseInt(NAME.exec(name)![part]!, 16);
   // One file earlier than etcd would, if the database is up to date, to see the last entry's term.
-  const first = names.findLastIndex((name) => partOf(name, 2) <= applied);
+  const first = names.findLastIndex((name) => partOf(name, 2) <= from);
   const needed = names.slice(Math.max(0, first));
   const gap = needed.find((name, i) => partOf(name, 1) !== partOf(needed[0]!, 1) + i);
   if (gap !== undefined) throw new Error(`the file before ${gap} is missing`);

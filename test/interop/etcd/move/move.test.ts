@@ -79,7 +79,8 @@ describe.runIf(testsWith('etcd')).each(PROGRAMS)('a move from etcd %s', (_, prog
       await client.put('/short', 'gone with its lease', 30_000, short);
       await client.revoke(short);
       const last = (await client.put('/held', 'me', 30_000, lease)).header!.revision;
-      const compacted = revisions[15]!;
+      // A deletion's revision, but a put's for etcd 3.4. past.test.ts has its case of a deletion.
+      const compacted = revisions[program === ETCD ? 16 : 15]!;
       await client.compact(compacted);
       await client.call(AUTH.userAdd, { name: 'root', password: 'hush' });
       await client.call(AUTH.userGrantRole, { user: 'root', role: 'root' });
@@ -245,7 +246,7 @@ describe.runIf(testsWith('etcd')).each(PROGRAMS)('a move from etcd %s', (_, prog
   });
 
   it.runIf(isLong)(
-    'refuses a database without a logged peer URL, name, TTL or alarm',
+    'takes a peer URL or name from the log, and refuses a database without a TTL or alarm',
     async () => {
       const machines = await started(program, 1);
       const machine = machines.all[0]!;
@@ -256,8 +257,8 @@ describe.runIf(testsWith('etcd')).each(PROGRAMS)('a move from etcd %s', (_, prog
         return (await client.put('a', '1')).header!.memberId;
       });
       await machines.stopEtcd();
-      /** Returns the status with the database that has the request. */
-      const refusesWithout = async (request: (client: Etcd) => Promise<unknown>, name = 'n1') => {
+      /** The status with the database from before the request, and with that from after it. */
+      const around = async (request: (client: Etcd) => Promise<unknown>, name = 'n1') => {
         fs.cpSync(database, older);
         const etcd = new Server(() => ({ command: [program, ...flags, `--name=${name}`] }));
         onTestFinished(() => etcd.stop());
@@ -267,24 +268,32 @@ describe.runIf(testsWith('etcd')).each(PROGRAMS)('a move from etcd %s', (_, prog
         const killed = join(etcd.directory, 'killed');
         fs.cpSync(dataDirectory, killed, { recursive: true });
         fs.cpSync(older, join(killed, 'member/snap/db'));
-        expect((await snapshot('status', killed)).output).toContain('database is behind its log');
-        return (await snapshot('status', dataDirectory, '--json')).output;
+        const status = async (path: string) => (await snapshot('status', path, '--json')).output;
+        return [await status(killed), await status(dataDirectory)] as const;
       };
 
       const peerURLs = ['http://127.0.0.1:1'];
       const update = (client: Etcd) => client.call(CLUSTER.memberUpdate, { ID, peerURLs });
-      expect(JSON.parse(await refusesWithout(update)).members[0].peerUrls).toEqual(peerURLs);
+      for (const status of await around(update)) {
+        expect(JSON.parse(status).members[0].peerUrls).toEqual(peerURLs);
+      }
+      const behind = expect.stringContaining('database is behind its log');
       const grantAgain = async (client: Etcd) => {
         await client.revoke(7n);
         await client.call(LEASE.grant, { ID: 7n, TTL: 900 });
       };
-      expect(JSON.parse(await refusesWithout(grantAgain)).leases).toBe(1);
+      expect(await around(grantAgain)).toEqual([behind, expect.stringMatching(/"leases": ?1/)]);
       const read = (client: Etcd) => client.prefix('a');
-      expect(JSON.parse(await refusesWithout(read, 'renamed')).name).toBe('renamed');
+      for (const status of await around(read, 'renamed')) {
+        expect(JSON.parse(status).name).toBe('renamed');
+      }
       const action = AlarmRequest_AlarmAction.ACTIVATE;
       const raise = (client: Etcd) =>
         client.call(MAINTENANCE.alarm, { action, memberID: ID, alarm: AlarmType.CORRUPT });
-      expect(await refusesWithout(raise, 'renamed')).toContain('alarm CORRUPT');
+      expect(await around(raise, 'renamed')).toEqual([
+        behind,
+        expect.stringContaining('alarm CORRUPT'),
+      ]);
     },
     300_000,
   );

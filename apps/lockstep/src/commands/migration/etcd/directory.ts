@@ -1,7 +1,7 @@
 // Finds, locks and reads the data directory of a stopped etcd member. Nothing there is written.
 import { spawnSync } from 'node:child_process';
-import { closeSync, existsSync, openSync, readdirSync } from 'node:fs';
-import { join, resolve } from 'node:path';
+import { closeSync, existsSync, openSync, readdirSync, readFileSync } from 'node:fs';
+import { dirname, join, resolve } from 'node:path';
 import { BoltReader } from '@lockstep/adapter-etcd';
 import { type EtcdData, isWalFile, readEtcdData } from '@lockstep/adapter-etcd/internal';
 import { etcdDatabaseIn } from '../../../settings/etcd-directory.ts';
@@ -44,7 +44,13 @@ export function openEtcdDirectory(path: string, logDirectory?: string): EtcdDire
     const content = openContent(etcdDatabaseIn(path));
     closers.push(content.close);
     const read = (name: string): LogFile => readLogFile(join(log, name));
-    return { ...readEtcdData(new BoltReader(content.read), { names, read }), path, close };
+    const snap = dirname(etcdDatabaseIn(path));
+    const snapshots = {
+      names: readdirSync(snap),
+      read: (name: string): Buffer => readFileSync(join(snap, name)),
+    };
+    const data = readEtcdData(new BoltReader(content.read), { names, read }, snapshots);
+    return { ...data, path, close };
   } catch (error) {
     close();
     throw new Error(`cannot use etcd's data in ${path}: ${(error as Error).message}`);

@@ -13,7 +13,6 @@ import { movedToken } from '../../../member/moved.ts';
 import { isSame } from '../../../member/overridden-data.ts';
 import { etcdDatabaseIn, MOVED_SUBDIRECTORY } from '../../../settings/etcd-directory.ts';
 import {
-  checkValue,
   formatAddress,
   parseAddress,
   parseCluster,
@@ -24,6 +23,7 @@ import type { ServeSettings } from '../../../settings/sources.ts';
 import { restoreFrom } from '../../backup/restore.ts';
 import type { RestoreSource } from '../../backup/restore-source.ts';
 import { type EtcdDirectory, openEtcdDirectory, refuseIfBehind } from './directory.ts';
+import { describeOwnList, listOf } from './member-list.ts';
 import { describe, type EtcdFlags, jsonOf } from './status.ts';
 
 /**
@@ -43,7 +43,11 @@ export async function restoreEtcdData(
   try {
     const compared = refuseIfBehind(data, flags.compare ?? []);
     const settings = settingsFor(data, read);
-    const source = sourceOf(data, settings, compared);
+    const source = sourceOf(data, settings, [
+      `New cluster: ${settings['initial-cluster']}`,
+      ...(isFlag(read, 'initial-cluster') ? [describeOwnList(data)] : []),
+      ...compared,
+    ]);
     const { bumpRevision = 0, json = false } = flags;
     await restoreFrom(async () => source, settings, bumpRevision, json, read.configPath);
     return settings;
@@ -52,9 +56,12 @@ export async function restoreEtcdData(
   }
 }
 
+const isFlag = ({ origins }: ServeSettings, name: string): boolean =>
+  origins.get(name) === `--${name}`;
+
 /** etcd reads its list of members and its token only once, so only this command's flags count. */
-function settingsFor(data: EtcdDirectory, { settings, origins }: ServeSettings): Settings {
-  const isFlag = (name: string): boolean => origins.get(name) === `--${name}`;
+function settingsFor(data: EtcdDirectory, read: ServeSettings): Settings {
+  const { settings, origins } = read;
   const given = origins.has('data-dir') ? settings['data-dir'] : data.path;
   const isEtcds = existsSync(etcdDatabaseIn(given));
   if (isEtcds && !isSame(given, data.path) && !origins.has('name')) {
@@ -66,31 +73,14 @@ function settingsFor(data: EtcdDirectory, { settings, origins }: ServeSettings):
     ...settings,
     name,
     'data-dir': isEtcds ? join(given, MOVED_SUBDIRECTORY) : given,
-    'initial-cluster': isFlag('initial-cluster') ? settings['initial-cluster'] : listOf(data),
-    'initial-cluster-token': isFlag('initial-cluster-token')
+    'initial-cluster': isFlag(read, 'initial-cluster') ? settings['initial-cluster'] : listOf(data),
+    'initial-cluster-token': isFlag(read, 'initial-cluster-token')
       ? settings['initial-cluster-token']
       : '',
   };
 }
 
-function listOf({ members }: EtcdDirectory): string {
-  const instead = "or name the new cluster's members with --initial-cluster and --name";
-  const unready = members.find(({ name, isLearner }) => name === '' || isLearner);
-  if (unready !== undefined) {
-    const member = `etcd's member ${unready.name || unready.id.toString(16)}`;
-    throw new Error(
-      `${member} is a learner or has never started; promote or remove it, ${instead}`,
-    );
-  }
-  for (const { name } of members) checkValue("the name of etcd's member", { kind: 'name' }, name);
-  const list = members.map(({ name, peerUrls }) => `${name}=${preferredAddress(peerUrls)}`).join();
-  if (parseCluster(list) !== undefined) return list;
-  throw new Error(
-    `etcd's members ${list} need distinct names and TCP addresses; fix that, ${instead}`,
-  );
-}
-
-function sourceOf(data: EtcdDirectory, settings: Settings, compared: string[]): RestoreSource {
+function sourceOf(data: EtcdDirectory, settings: Settings, notes: string[]): RestoreSource {
   const { versions, wal, members } = data;
   const given = Number(settings['quota-backend-bytes']) || QUOTA_OPTION.default;
   const from = versions.fittingFrom(given < 0 ? Number.POSITIVE_INFINITY : given);
@@ -111,7 +101,7 @@ function sourceOf(data: EtcdDirectory, settings: Settings, compared: string[]): 
     'fingerprint, acknowledged writes may be missing.';
   const summary = [
     ...describe(data),
-    ...compared,
+    ...notes,
     ...(from > versions.compacted ? [cut] : []),
     ...(count < members.length ? [fewer] : []),
   ];

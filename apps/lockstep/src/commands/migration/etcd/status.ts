@@ -2,6 +2,7 @@ import { printable } from '@lockstep/model';
 import { printJson } from '../../../client/output.ts';
 import { hex64 } from '../../../member/initial-cluster.ts';
 import { type EtcdDirectory, openEtcdDirectory, refuseIfBehind } from './directory.ts';
+import { listOf } from './member-list.ts';
 
 export interface EtcdFlags {
   readonly sourceLogDir?: string | undefined;
@@ -17,6 +18,9 @@ export function printEtcdData(path: string, { sourceLogDir, compare = [], json }
   const compared = refuseIfBehind(data, compare);
   if (json) printJson({ format: 'etcd-directory', ...jsonOf(data), compared });
   else console.log([...describe(data), ...compared].map((line) => printable(line)).join('\n'));
+  // Last, because the fingerprint is also of use if the members cannot form a cluster.
+  const list = listOf(data);
+  if (!json) console.log(printable(`New cluster: ${list}`));
 }
 
 export function jsonOf(data: EtcdDirectory): object {
