@@ -5,10 +5,10 @@ import { join } from 'node:path';
 import { LockstepError } from '@lockstep/model';
 import { DISCOVERY_SERVICE_NAMES } from '../settings/etcd-flags.ts';
 import { type Address, formatAddress, parseAddress } from '../settings/option-value.ts';
+import { searchedNames } from '../settings/search-list.ts';
 import { ownPeerListener, type Settings } from '../settings/settings.ts';
 import type { ServeSettings } from '../settings/sources.ts';
 import { discoveredList } from './initial-cluster.ts';
-import { searchedNames } from './search-list.ts';
 
 const FLAG = '--discovery-srv';
 const NO_RECORDS = ['ENOTFOUND', 'ENODATA'];

@@ -48,9 +48,8 @@ export function readStoreEntries(bytes: Buffer, password: string): StoreEntries 
   } catch (error) {
     const { message } = error as Error;
     if (/password/i.test(message)) throw new WrongPassword();
-    throw new Error(
-      `is damaged, incomplete or in an unsupported format (${message}); if Java opens it, ${CONVERT}`,
-    );
+    const cause = `is damaged, incomplete or in an unsupported format (${message})`;
+    throw new Error(`${cause}; if Java opens it, ${CONVERT}`);
   }
 }
 

@@ -109,7 +109,7 @@ function readAnnouncement(request: Uint8Array): MemberChange {
   return { kind: 'announce', id: idOf(id), name: textOf(readFields(bytesOf(attributes))[1]) };
 }
 
-/** Older versions announce with a request of the v2 API: 2 is its method, 3 its path, 4 its value. */
+/** Older versions announce with a v2 request: 2 is its method, 3 its path, 4 its value. */
 function readV2Announcement([, , method, path, value]: Fields): MemberChange | undefined {
   if (textOf(method) !== 'PUT') return undefined;
   const id = ATTRIBUTES.exec(textOf(path))?.[1];

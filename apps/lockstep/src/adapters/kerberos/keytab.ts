@@ -51,7 +51,7 @@ export class Keytab {
     );
   }
 
-  /** Reads the file. `use` gets the name of the copy, which lasts while the library refers to it. */
+  /** Reads the file. `use` gets the copy's name. The copy lasts while the library uses it. */
   withKeysOf<T>(principal: string, use: (copy: string) => T): T {
     const releases: (() => void)[] = [];
     const open = (opener: Name, closer: Name, ...args: unknown[]): unknown => {
