@@ -10,6 +10,7 @@
 import type { Index, LinkInfo, MemberId } from '@lockstep/model';
 import type { PeerMessage } from '@lockstep/transport';
 import { NodeError, REPLACE } from './errors.ts';
+import { INCOMPARABLE, WHY_INCOMPARABLE } from './machine.ts';
 import type { Proposals, SentBatch } from './proposals.ts';
 import type { SnapshotHost, Snapshots } from './snapshots.ts';
 
@@ -38,6 +39,7 @@ export class Comparisons {
   /** The connected members that take part. */
   readonly #linked = new Set<MemberId>();
   #isRequested = false;
+  #hasWarned = false;
   /** The session of the last proposed comparison. A new session has lost it, if it was open. */
   #session: number | undefined;
   /** The comparison whose verdict this member waits for. */
@@ -73,6 +75,10 @@ export class Comparisons {
     if (index <= this.#replayed) return;
     const { snapshots, settings } = this.#host;
     snapshots.hash((hash) => {
+      if (hash === INCOMPARABLE && !this.#hasWarned) {
+        this.#hasWarned = true;
+        settings.log(WHY_INCOMPARABLE);
+      }
       if (isOwn && !this.isTrusted) {
         this.#awaited = { index, deadlineMs: performance.now() + PATIENCE * settings.electionMs };
       }
@@ -156,6 +162,7 @@ function diverged(id: MemberId, others: readonly MemberId[], index: Index): Node
     'DIVERGED',
     `${differenceOf(id, others, index)}. Either apply has changed for old commands, or it is not ` +
       'deterministic, or restore loses something. Start this member with corrected code; if it ' +
-      `still differs, ${REPLACE}. If equal states can have different snapshots, pass digest`,
+      `still differs, ${REPLACE}. If equal states can have different snapshots, for example in a ` +
+      'new format, pass digest',
   );
 }

@@ -1,6 +1,7 @@
 // Calls the user's functions, and turns what they do wrong into errors.
 import { createHash } from 'node:crypto';
 import { setImmediate as nextTurn } from 'node:timers/promises';
+import { serialize } from 'node:v8';
 import { wrapped } from './errors.ts';
 import type { StateMachine } from './options.ts';
 
@@ -8,6 +9,12 @@ type Machine = StateMachine<unknown>;
 
 /** Hashing yields to the event loop between chunks after this long. */
 const SLICE_MS = 5;
+const V8_HEADER = serialize(null).subarray(0, 2);
+
+/** The hash of a state whose snapshot cannot show whether it equals another. */
+export const INCOMPARABLE = 'v8';
+export const WHY_INCOMPARABLE =
+  'states cannot be compared, because v8.serialize encodes equal ones differently; pass digest';
 
 /** `place` names the commands in an error. */
 export function applyAll(
@@ -83,11 +90,14 @@ export async function hashOf(machine: Machine, isRead = (): void => {}): Promise
     return `digest ${hash.digest('base64')}`;
   }
   let endMs = performance.now() + SLICE_MS;
+  let isV8 = false;
   for await (const chunk of chunksOf(machine, isRead)) {
-    hash.update(`${chunk.length} `).update(chunk);
+    isV8 ||= chunk[0] === V8_HEADER[0] && chunk[1] === V8_HEADER[1];
+    // Boundaries do not count, because those of a byte stream depend on timing.
+    hash.update(chunk);
     if (performance.now() < endMs) continue;
     await nextTurn();
     endMs = performance.now() + SLICE_MS;
   }
-  return `snapshot ${hash.digest('base64')}`;
+  return isV8 ? INCOMPARABLE : `snapshot ${hash.digest('base64')}`;
 }

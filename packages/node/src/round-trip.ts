@@ -1,7 +1,14 @@
 // For a program's tests: checks that a restored state behaves like the one that was saved.
 import { inspect } from 'node:util';
 import { check, NodeError } from './errors.ts';
-import { applyAll, chunksOf, hashOf, restoreFrom } from './machine.ts';
+import {
+  applyAll,
+  chunksOf,
+  hashOf,
+  INCOMPARABLE,
+  restoreFrom,
+  WHY_INCOMPARABLE,
+} from './machine.ts';
 import type { Chunk, StateMachine } from './options.ts';
 
 /** A longer list of commands gets this many snapshots, so that the time stays linear. */
@@ -67,7 +74,9 @@ export async function checkRoundTrip(
 async function save(machine: StateMachine<unknown>): Promise<Saved> {
   const chunks: Buffer[] = [];
   for await (const chunk of chunksOf(machine)) chunks.push(Buffer.from(chunk));
-  return { chunks, hash: await hashOf(machine) };
+  const hash = await hashOf(machine);
+  if (hash === INCOMPARABLE) throw new NodeError('STATE_MACHINE', WHY_INCOMPARABLE);
+  return { chunks, hash };
 }
 
 async function* copiesOf(chunks: readonly Buffer[]): AsyncGenerator<Buffer> {

@@ -1,4 +1,8 @@
+import { Readable } from 'node:stream';
+import { buffer } from 'node:stream/consumers';
+import { deserialize, serialize } from 'node:v8';
 import { describe, expect, it } from 'vitest';
+import { checkRoundTrip } from '../src/index.ts';
 import { Cluster, errorOf, eventually, type Options } from './cluster.ts';
 
 /** Adds each payment, less a fee. */
@@ -84,5 +88,36 @@ describe('members whose states differ', { timeout: 120_000 }, () => {
     for (const id of cluster.ids) await (await restart(id, dated(1))).read();
     expect(cluster.errors).toEqual({});
     expect((await errorOf((await restart(1, dated(2))).read())).code).toBe('DIVERGED');
+  });
+});
+
+describe('members whose states are equal', { timeout: 120_000 }, () => {
+  it('run on if a byte stream has joined their chunks differently', async () => {
+    const streamed = (highWaterMark: number): Options => ({
+      ...account(() => 1),
+      snapshot: () => Readable.from([...'a constant'], { objectMode: false, highWaterMark }),
+    });
+    const { cluster, restart } = await paid(3, () => streamed(1));
+    expect(await (await restart(1, streamed(64))).propose('10')).toBe(18);
+    expect(cluster.errors).toEqual({});
+  });
+
+  it('run on with v8.serialize, which encodes a restored array differently', async () => {
+    const serialized = () => {
+      let payments: string[] = [];
+      return {
+        apply: (command: Buffer) => payments.push(String(command)),
+        snapshot: () => serialize(payments),
+        async restore(chunks: AsyncIterable<Buffer>) {
+          payments = deserialize(await buffer(chunks));
+        },
+      };
+    };
+    const { cluster, restart } = await paid(3, serialized);
+    await cluster.nodes[1].takeSnapshot();
+    expect(await (await restart(1, serialized())).propose('10')).toBe(2);
+    expect(cluster.errors).toEqual({});
+    expect(cluster.said.filter((text) => /^2: .*v8.serialize.*digest/.test(text))).toHaveLength(1);
+    expect((await errorOf(checkRoundTrip(serialized, ['10']))).message).toContain('pass digest');
   });
 });
