@@ -2,10 +2,19 @@
 
 import { execFileSync } from 'node:child_process';
 import { Readable } from 'node:stream';
-import { abbreviated, commandLine, named, shownName } from '@lockstep/model/internal/names';
+import {
+  abbreviated,
+  commandLine,
+  named,
+  readingsOf,
+  searchFor,
+  shownName,
+} from '@lockstep/model/internal/names';
 import { keyBytes, keyText } from '@lockstep/replica';
 import { FEATURE_LEVEL } from '@lockstep/state-machine';
 import { expect, it, onTestFinished, vi } from 'vitest';
+import { excerpt } from '../../../packages/admin/src/bridges/places.ts';
+import { arbitraryNames } from '../../../test/support/arbitrary-names.ts';
 import { RawClient } from '../../../test/support/redis.ts';
 import { operatedMember } from './operated-member.ts';
 
@@ -17,29 +26,23 @@ const pasted = (line: string): string[] =>
     .split('\0')
     .slice(1, -1);
 
-const PIECES = [
-  ...['a', '7', ' ', '-', '--', ' -- ', '\\', '\\x', '\\x2d', '\\x5cx', '\\x~', "'", '"', '`'],
-  ...['$(a)', '!', '~', '=', '*', '#', '\0', '\t', '\n', '\x1b', 'é', '😀', '\u200c', '\ufffd'],
-].map((text) => Buffer.from(text).toString('latin1'));
-
-/** Byte strings, of which every fifth is long. */
-function names(count: number): string[] {
-  let state = 1;
-  const below = (limit: number) => {
-    state = (state * 48_271) % 2_147_483_647;
-    return state % limit;
-  };
-  const piece = () => PIECES[below(PIECES.length + 2)] ?? String.fromCharCode(128 + below(128));
-  const all = Array.from({ length: count }, (_, at) =>
-    Array.from({ length: at % 5 === 4 ? 300 + below(20_000) : 1 + below(5) }, piece).join(''),
-  );
-  return [...new Set(all)];
-}
-
 it('a shown name is visible text that stands for the same bytes', () => {
-  for (const name of names(200)) {
+  for (const name of arbitraryNames(200)) {
     const shown = shownName(keyText(name));
     expect(keyBytes(shown) === name && !/[\p{C}\ufffd]|^ | $| {2}/u.test(shown), shown).toBe(true);
+  }
+});
+
+it('a search finds a name by each text that shows it', () => {
+  for (const bytes of arbitraryNames(300, 300)) {
+    const name = keyText(bytes);
+    const shown = shownName(name);
+    const cut = shownName(`${name.slice(0, 150).replace(/[\ud800-\udbff]$/, '')}…`);
+    for (const text of [shown, excerpt(bytes), ...(name.length > 150 ? [cut] : [])]) {
+      const isMeant = (one) => (one.isHead ? name.startsWith(one.name) : name === one.name);
+      expect(readingsOf(text).some(isMeant), text).toBe(true);
+      expect([searchFor(text)([name]), searchFor(text)(['other'])], text).toEqual([true, false]);
+    }
   }
 });
 
@@ -47,7 +50,7 @@ it('`inspect` and the `unlock` that it prints reach a lock of any name and lengt
   const { run, ports, get } = await open();
   const redis = await RawClient.open(ports.redis);
   onTestFinished(() => redis.close());
-  const all = names(30);
+  const all = arbitraryNames(30);
   for (const name of all) await redis.call('LOCK', 'ACQUIRE', name, 'w', 'EX', '600');
   const held = async () => (await get('locks')).locks.map((lock) => lock.name);
   for (const name of all.map(keyText)) {

@@ -119,6 +119,7 @@ export interface CloseClientsReply {
 /**
  * `GET /api/locks?prefix=&all=1`, by name. `all` adds plain keys that merely have a TTL.
  * `clients=1` adds `heldMs`, `identifier` and `client` to the first 1,000 locks.
+ * `client=TEXT` lists only the locks whose `identifier` or `client` contains the text, with them.
  */
 export interface LockList {
   readonly revision: number;
@@ -134,9 +135,13 @@ export interface HolderOrWaiter {
   readonly ageMs?: number;
   /** `Lease.id` of the lease or session that it depends on. */
   readonly lease?: string;
+  /** For the holder of a bridged lock: the `Lease.protocol` of `lease`. */
+  readonly leaseProtocol?: string;
   readonly leaseMsLeft?: number;
   /** What `leaseMsLeft` is directly after a renewal, if known. */
   readonly leaseTtlMs?: number;
+  /** For a holder: the time since its last renewal, if this member saw one during the hold. */
+  readonly renewedMsAgo?: number;
   /** What the recipe stored to name its holder, such as the data of a ZooKeeper node. */
   readonly identifier?: string;
   readonly client?: ClientIdentity;
@@ -184,6 +189,8 @@ export interface LockEvent extends LockId {
   /** Milliseconds since 1970. */
   readonly at: number;
   readonly owner: string;
+  /** As in `Hold`. */
+  readonly isDigest?: true;
   /** In `/api/lock`, if this member has them from the grant. */
   readonly identifier?: string;
   readonly client?: ClientIdentity;

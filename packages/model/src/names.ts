@@ -79,3 +79,51 @@ export function abbreviated(name: string): string {
 /** The beginning of the name, if `text` is an abbreviation. */
 export const headOfAbbreviation = (text: string): string | undefined =>
   ABBREVIATION.exec(text)?.[1];
+
+/** The escapes of one character in UTF-8, but not of a backslash before an `x`. */
+const ESCAPED_CHARACTER =
+  /\\x(?!5cx)[0-7][\da-f]|\\x[cd].\\x[89ab].|\\xe.(\\x[89ab].){2}|\\xf.(\\x[89ab].){3}/gi;
+
+/** A shown name as the API spells it. */
+const listedName = (shown: string): string =>
+  shown.replace(ESCAPED_CHARACTER, (escapes) => {
+    try {
+      return decodeURIComponent(escapes.replace(/\\x/gi, '%'));
+    } catch {
+      return escapes;
+    }
+  });
+
+/** A cut may fall within an escape or a character. */
+const CUT_END = /((\\x[89a-f].){1,3}|\\x5c|\\x?.?|[\ud800-\udbff])$/;
+
+/**
+ * What text in a search box may stand for, as the API spells it and the likeliest first: a shown
+ * name, a literal one, or one in an alarm's quotes. A name that was cut short is only a head.
+ */
+export function readingsOf(typed: string): { readonly name: string; readonly isHead: boolean }[] {
+  const text = typed.trim();
+  const [, quoted, ellipsis] = /^'([^']+)'(…)?$/.exec(text) ?? [];
+  const head = ellipsis ? quoted : (headOfAbbreviation(text) ?? /^(.+)…$/s.exec(text)?.[1]);
+  const whole = [listedName(text), spellingOf(text), listedName(quoted ?? text)];
+  return [
+    ...[...new Set(whole)].map((name) => ({ name, isHead: false })),
+    ...(head ? [{ name: listedName(head).replace(CUT_END, ''), isHead: true }] : []),
+  ];
+}
+
+/** Joins the names of one client on a line. */
+export const NAME_SEPARATOR = ' · ';
+
+/** Whether a row's texts contain what was typed, in any case. Joined names may be in any order. */
+export function searchFor(typed: string): (texts: readonly (string | undefined)[]) => boolean {
+  const fold = (text: string): string => text.toLowerCase().replaceAll('ς', 'σ');
+  const parts = typed
+    .trim()
+    .split(NAME_SEPARATOR)
+    .map((part) => readingsOf(part).map(({ name }) => fold(name)));
+  return (texts) => {
+    const folded = texts.map((text) => fold(text ?? ''));
+    return parts.every((names) => names.some((name) => folded.some((one) => one.includes(name))));
+  };
+}

@@ -6,7 +6,7 @@ import {
   toByteString,
   utf8Text,
 } from '@lockstep/model';
-import type { KeyStore, LeaseName } from '@lockstep/replica';
+import { type KeyStore, keyText, type LeaseName } from '@lockstep/replica';
 import type { Lease, StateView } from '@lockstep/state-machine';
 import { MEMBER } from '../acl/user-table.ts';
 import { keySizes } from '../state/collections.ts';
@@ -30,8 +30,14 @@ const READS: Readonly<Record<CollectionKind, (key: ByteString) => ByteString[]>>
   stream: (key) => ['XRANGE', key, '-', '+', 'COUNT', SHOWN],
 };
 
+/** An element that is not UTF-8 is spelled as keys are. */
+function textOf(element: ByteString): string {
+  const text = utf8Text(fromByteString(element));
+  return text.includes('\ufffd') ? keyText(element) : text;
+}
+
 function plain(reply: Reply): unknown {
-  if (typeof reply === 'string') return utf8Text(fromByteString(reply));
+  if (typeof reply === 'string') return textOf(reply);
   return Array.isArray(reply) ? reply.map(plain) : reply;
 }
 

@@ -1,12 +1,5 @@
-import {
-  BinaryReader,
-  type ByteString,
-  EMPTY_BYTES,
-  fromByteString,
-  LIMITS,
-  utf8Text,
-} from '@lockstep/model';
-import type { KeyStore, LeaseName } from '@lockstep/replica';
+import { BinaryReader, type ByteString, EMPTY_BYTES, LIMITS } from '@lockstep/model';
+import { type KeyStore, keyText, type LeaseName } from '@lockstep/replica';
 import { type Lease, RECORD_OVERHEAD_BYTES, type StateView } from '@lockstep/state-machine';
 import { adminWrite, adminWriteCommand } from '../procedures/admin-write.ts';
 import { rollbackCommand } from '../procedures/rollback.ts';
@@ -55,7 +48,7 @@ function aclText(acl: Acl): string {
     const letters = PERMISSION_LETTERS.map(([bit, letter]) => (perms & bit ? letter : ''));
     return `${scheme}:${id}:${letters.join('')}`;
   });
-  return utf8Text(fromByteString(entries.join(',')));
+  return keyText(entries.join(','));
 }
 
 function factsOf(node: NodeValue): Record<string, string> {

@@ -142,7 +142,7 @@ export function* surveyLocks(
   }
   const hints: BridgeHint[] = [];
   for (const locks of groups.values()) {
-    const hint = locks.length > 1 && hintFor(locks.filter(isHeld));
+    const hint = locks.length > 1 && hintFor(kinds, locks.filter(isHeld));
     if (hint && hints.push(hint) >= limit) break;
     yield;
   }

@@ -39,9 +39,9 @@ export function* eachBinding(replica: Replica): Iterable<Binding> {
   }
 }
 
-/** A name within a sentence. */
+/** A name within a sentence, in which backticks mark a command. */
 export const quoted = (bytes: ByteString): string =>
-  `'${shownName(keyText(bytes)).replaceAll("'", '\\x27')}'`;
+  `'${shownName(keyText(bytes)).replaceAll("'", '\\x27').replaceAll('`', '\\x60')}'`;
 
 /** A name within a `commandLine`. */
 export const nameWord = (bytes: ByteString): Word => named(keyText(bytes));

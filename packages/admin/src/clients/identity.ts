@@ -42,3 +42,12 @@ export function addressOf({ host, port }: ClientIdentity): string {
   if (port === undefined) return host;
   return host.includes(':') ? `[${host}]:${port}` : `${host}:${port}`;
 }
+
+/** What a search for a client looks at. */
+export const textsOf = (client: ClientIdentity): (string | undefined)[] => [
+  addressOf(client),
+  client.tenant,
+  client.user,
+  client.name,
+  client.library,
+];

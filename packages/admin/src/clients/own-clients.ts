@@ -1,5 +1,7 @@
 // This member's answers about its clients.
+
 import { type LeaseHandle, type Sliced, sortSliced } from '@lockstep/model';
+import { searchFor } from '@lockstep/model/internal/names';
 import { type Client, type Clients, memberName, type Replica } from '@lockstep/replica';
 import type { ClientIdentity, ClientRow } from '../api.ts';
 import { BRIDGE } from '../locks/bridge-inspector.ts';
@@ -7,7 +9,7 @@ import type { LockSource } from '../locks/lock-source.ts';
 import type { Activity } from './activity.ts';
 import type { Authors } from './authors.ts';
 import type { Wanted } from './identify.ts';
-import { addressOf, canonicalHost, identityOf, idOf } from './identity.ts';
+import { canonicalHost, identityOf, idOf, textsOf } from './identity.ts';
 
 export interface Found {
   /** The index of the `Wanted`. */
@@ -78,6 +80,7 @@ export class OwnClients {
   }
 
   *list({ protocol, tenant, search, limit }: ListQuestion): Sliced<OwnList> {
+    const matches = matcherOf(search);
     const replica = this.#replica;
     const locks = yield* this.#lockCounts();
     const rows: Omit<ClientRow, 'share'>[] = [];
@@ -85,7 +88,7 @@ export class OwnClients {
     const add = (row: Omit<ClientRow, 'share'>): void => {
       if (tenant !== undefined && row.tenant !== tenant) return;
       workMs += row.workMs;
-      if ((protocol ?? row.protocol) === row.protocol && matches(row, search)) rows.push(row);
+      if ((protocol ?? row.protocol) === row.protocol && matches(row)) rows.push(row);
     };
     for (const client of [...this.#clients.all()]) {
       if (client.hasEnded) continue;
@@ -152,9 +155,8 @@ export class OwnClients {
   }
 }
 
-function matches(client: ClientIdentity, search: string): boolean {
-  const { id, member, tenant, user, name, library } = client;
-  if (search === '' || search === id || search === member.toLowerCase()) return true;
-  const texts = [addressOf(client), tenant, user, name, library];
-  return texts.some((text) => text?.toLowerCase().includes(search));
+function matcherOf(search: string): (client: ClientIdentity) => boolean {
+  const isFound = searchFor(search);
+  return (client) =>
+    ['', client.id, client.member.toLowerCase()].includes(search) || isFound(textsOf(client));
 }

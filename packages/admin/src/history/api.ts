@@ -19,6 +19,8 @@ export interface Hold extends LockId {
   readonly ownName?: string;
   readonly tenant?: string;
   readonly holder: string;
+  /** The key's value may be a secret, so `holder` is a digest of it. Each member has its own. */
+  readonly isDigest?: true;
   /** What the recipe stored to name its holder. */
   readonly identifier?: string;
   readonly client?: ClientIdentity;

@@ -184,6 +184,7 @@ export function holdOf(
     name: monitor.sourceOf(protocol)?.nameOf(key) ?? key,
     ...(tenantName && (tenant?.name ?? tenantName) === tenantName && { tenant: tenantName }),
     holder: ownerText(owner),
+    ...(party.valueUse === 'unknown' && { isDigest: true }),
     ...(identifier && { identifier: ownerText(identifier) }),
     ...(client && (tenant === undefined || client.tenant === tenant.name) && { client }),
     token,

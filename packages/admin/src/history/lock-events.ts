@@ -167,7 +167,10 @@ export async function lockEvents(
     .slice(-EVENTS_MAX)
     .reverse()
     .map((record) => {
-      const { kind, token, ms } = record;
+      const { kind, token, at, valueUse } = record;
+      const grant = grants.get(partyIdOf(record));
+      // A record's own duration is in cluster time, which leaves out the time without a leader.
+      const ms = grant && isEnd(kind) && grant.at <= at ? at - grant.at : record.ms;
       const event = source.event({
         ...record,
         key,
@@ -176,12 +179,12 @@ export async function lockEvents(
         token: token || undefined,
         ms: ms < 0 ? undefined : ms,
       })!;
-      const grant = grants.get(partyIdOf(record));
       const client = grant && clientOf(grant);
       const identifier = grant && identifierFor(reader, grant, client);
       const isShown = client && (caller === undefined || client.tenant === caller.rights().name);
       return {
         ...event,
+        ...(valueUse === 'unknown' && { isDigest: true as const }),
         ...(identifier && { identifier: ownerText(identifier) }),
         ...(isShown && { client }),
       };

@@ -53,6 +53,11 @@ export class Recorder {
     return this.#replica.state.featureLevel >= SINCE.historyDigests;
   }
 
+  /** How long the last `ms` of cluster time before this transaction took by the wall clock. */
+  wallSpanOf(ms: number): number {
+    return this.wallTimes.spanOf((this.#transaction ?? this.#replica.state).time, ms);
+  }
+
   /** Call it before the inspectors see a transaction, and with undefined after them. */
   follow(transaction: AppliedTransaction | undefined, leaseEnd?: LeaseEndedEvent): void {
     this.#transaction = transaction;

@@ -14,9 +14,22 @@ export class WallTimes {
     if (this.#steps.push({ from: time, offset: this.#offset }) > STEPS_MAX) this.#steps.shift();
   }
 
-  /** The first entry after a stall may have the time of the last one before it. */
   of(time: ClusterTimeMs): WallTimeMs {
-    const step = this.#steps.findLast(({ from }) => from < time) ?? this.#steps[0];
-    return Math.round(time + (step?.offset ?? 0));
+    return Math.round(time + this.#offsetAt(time));
+  }
+
+  /** How long the last `ms` of cluster time took by the wall clock. */
+  spanOf(now: ClusterTimeMs, ms: number): number {
+    return Math.max(0, ms + (this.#offset - this.#offsetAt(now - ms)));
+  }
+
+  /** When the last stall ended. */
+  get steadySince(): WallTimeMs {
+    return this.#steps.length < 2 ? 0 : this.#steps.at(-1)!.from + this.#offset;
+  }
+
+  /** The first entry after a stall may have the time of the last one before it. */
+  #offsetAt(time: ClusterTimeMs): number {
+    return (this.#steps.findLast(({ from }) => from < time) ?? this.#steps[0])?.offset ?? 0;
   }
 }

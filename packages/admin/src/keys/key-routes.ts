@@ -17,6 +17,7 @@ import type {
   KeyRecord,
   ProtocolList,
 } from '../api.ts';
+import { quoted } from '../bridges/places.ts';
 import { trackedSince } from '../changes/search.ts';
 import { clientOf } from '../clients/admin-client.ts';
 import { inSlices, wholeNumber } from '../replica-calls.ts';
@@ -220,7 +221,7 @@ class Keys {
     if ('refused' in command) throw new ApiError(400, command.refused);
     const [outcome, revision] = await submitWrite(this.#replica, call, store, body.action, command);
     if (outcome === 'conflict') {
-      throw new ApiError(409, `'${keyText(key)}' has changed meanwhile`, 'read it again');
+      throw new ApiError(409, `${quoted(key)} has changed meanwhile`, 'read it again');
     }
     const changed = outcome === 'changed';
     const reason = typeof body.reason === 'string' ? body.reason : undefined;
@@ -260,5 +261,5 @@ class Keys {
 
 function noKey(store: KeyStore, key: ByteString, revision: number | undefined): ApiError {
   const when = revision ? ` at revision ${revision}` : '';
-  return new ApiError(404, `${store.name} has no key '${keyText(key)}'${when}`);
+  return new ApiError(404, `${store.name} has no key ${quoted(key)}${when}`);
 }

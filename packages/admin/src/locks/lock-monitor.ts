@@ -68,6 +68,8 @@ export class LockMonitor {
   readonly sources: readonly LockSource[];
   readonly slicer = createSlicer();
   identify: Identify = identifyNone;
+  /** The cluster time of the checkpoint or snapshot after which this member applied every entry. */
+  followedSince = 0;
   #authors: Authors | undefined;
   readonly #measured: readonly LockSource[];
   readonly #bridge: LockSource;
@@ -386,6 +388,7 @@ export class LockMonitor {
 
   #load(isAtOnce = false): void {
     const load = ++this.#loads;
+    this.followedSince = this.replica.state.time;
     this.changes.reload();
     const inspectors = this.sources.map(({ inspector }) => inspector);
     for (const source of this.sources) {

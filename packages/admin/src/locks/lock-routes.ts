@@ -10,11 +10,12 @@ import { sendHeaders, sendSliced } from '../send.ts';
 import { ownClients } from '../tenants/tenant-scope.ts';
 import type { WaitMonitor } from '../waits/wait-monitor.ts';
 import { wholeName } from './abbreviation.ts';
-import { withHolderClients } from './holder-clients.ts';
+import { type IdentifyHolders, locksOfClient, withHolderClients } from './holder-clients.ts';
 import type { LockMonitor } from './lock-monitor.ts';
 import { filterOf, type LockFilter, requireSource } from './lock-query.ts';
 import { lockReaderOf, partyFor } from './lock-reader.ts';
 import { holderOrWaiterOf, WAITERS_SHOWN } from './lock-source.ts';
+import { byWallClock, withRenewal } from './party-times.ts';
 import { unlock } from './unlock.ts';
 
 export function lockRoutes(monitor: LockMonitor, waits?: WaitMonitor): ApiRoute[] {
@@ -27,15 +28,12 @@ export function lockRoutes(monitor: LockMonitor, waits?: WaitMonitor): ApiRoute[
       await monitor.loaded();
       if (call.response.destroyed) return undefined;
       const listed = await inSlices(call, listOf(monitor, filter, clusterMs));
-      const hasClients = call.query.get('clients') === '1';
-      const named =
-        hasClients &&
-        (await withHolderClients(
-          monitor,
-          listed.locks,
-          filter,
-          Math.max(clusterMs, monitor.replica.state.time),
-        ));
+      const identify: IdentifyHolders = (locks) =>
+        withHolderClients(monitor, locks, filter, Math.max(clusterMs, monitor.replica.state.time));
+      const client = call.query.get('client');
+      const named = client
+        ? await locksOfClient(call, listed.locks, client, identify)
+        : call.query.get('clients') === '1' && (await identify(listed.locks));
       return sendSliced(call.response, { ...listed, ...named });
     });
   };
@@ -83,7 +81,12 @@ async function detail(
   const isShown = !source.isHidden(key) && monitor.shows(tenant, source, key);
   if (!isShown) return { ...lock, holders: [], queue: [], waiters: 0, history: [] };
   const [holders, queue] = monitor.parties(source, key, clusterMs, WAITERS_SHOWN);
-  const parties = [...holders, ...queue];
+  const parties = [
+    ...holders.map((one) => withRenewal(monitor, source, key, one, clusterMs)),
+    ...queue,
+  ].map((one) => byWallClock(monitor, one, clusterMs));
+  const [own] = holders[0]?.lease === undefined ? [source] : monitor.unbridged(source, key);
+  const bridged = own !== source && { leaseProtocol: own.protocol };
   const { waiters = 0, blockedBy } = source.lock(key, clusterMs, true) ?? {};
   const past = await lockEvents(monitor, source, key, call);
   const [identified, outside = []] = await Promise.all([
@@ -102,7 +105,7 @@ async function detail(
           (one.source !== source || one.key !== key) && monitor.shows(tenant, one.source, one.key),
       )
       .map((one) => ({ protocol: one.source.protocol, name: one.source.nameOf(one.key) }));
-    return waitsFor.length === 0 ? holder : { ...holder, waitsFor };
+    return { ...holder, ...bridged, ...(waitsFor.length > 0 && { waitsFor }) };
   }
   const reader = lockReaderOf(call);
   const shown = parties.map((party, at) => partyFor(reader, party, found.clients[at]));

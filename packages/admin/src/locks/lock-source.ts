@@ -160,7 +160,8 @@ export class LockSource implements LockObserver {
     if (isHidden) return;
     this.statistics.ended(ending, heldMs);
     this.authors?.ended(key, owner);
-    this.#log.append(this.number, key, ending, owner, token, heldMs);
+    const shownMs = heldMs && this.#recorder.wallSpanOf(heldMs);
+    this.#log.append(this.number, key, ending, owner, token, shownMs);
   }
 
   changed(key: ByteString): void {
@@ -235,14 +236,15 @@ export class LockSource implements LockObserver {
 }
 
 export function holderOrWaiterOf(party: LockParty): HolderOrWaiter {
-  const { owner, token, ageMs, lease, leaseMsLeft, leaseTtlMs, identifier } = party;
+  const { owner, token, ageMs, lease, leaseMsLeft, leaseTtlMs, renewedMsAgo, identifier } = party;
   return {
     owner: ownerText(owner),
     ...(token !== undefined && { token }),
     ...(ageMs !== undefined && { ageMs: Math.round(ageMs) }),
     ...(lease !== undefined && { lease }),
     ...(leaseMsLeft !== undefined && { leaseMsLeft: Math.round(leaseMsLeft) }),
-    ...(leaseTtlMs !== undefined && { leaseTtlMs }),
+    ...(leaseTtlMs !== undefined && { leaseTtlMs: Math.round(leaseTtlMs) }),
+    ...(renewedMsAgo !== undefined && { renewedMsAgo: Math.round(renewedMsAgo) }),
     ...(identifier && { identifier: ownerText(identifier) }),
     ...(party.uncertain && { uncertain: true }),
   };

@@ -81,7 +81,7 @@ export class LongHolds {
   }
 
   #readChanges(): void {
-    const { log, sources } = this.#monitor;
+    const { log, sources, recorder } = this.#monitor;
     const { recent } = log;
     const { first, end } = recent;
     const from = Math.max(first, this.#nextEntry);
@@ -98,6 +98,8 @@ export class LongHolds {
       } else if (typeof kind !== 'string' && kind.kind === 'released') {
         const ms = recent.msOf(number);
         const isLong = ms * USUAL_FACTOR > HELD_MS_MIN;
+        // A hold that lasted through an outage says nothing about what is usual.
+        if (isLong && recent.entry(number).at - ms < recorder.wallTimes.steadySince) continue;
         if (isLong || (ms >= 0 && releases++ % stride === 0))
           this.#released(recent.sourceOf(number), recent.keyOf(number), ms);
       }

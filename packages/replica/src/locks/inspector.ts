@@ -63,6 +63,8 @@ export interface LockParty {
   readonly leaseMsLeft?: number | undefined;
   /** The lease's whole time, from which listings tell whether a renewal is overdue. */
   readonly leaseTtlMs?: number | undefined;
+  /** For a lock that writes renew: the time since the last one that gave it more time. */
+  readonly renewedMsAgo?: number | undefined;
   /** Listings find the client that renews this lease. */
   readonly leaseHandle?: LeaseHandle | undefined;
   /** What the recipe stored to name its holder, if that is not the `owner`. */

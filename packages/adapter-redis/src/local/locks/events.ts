@@ -1,4 +1,4 @@
-import type { ByteString } from '@lockstep/model';
+import type { ByteString, ClusterTimeMs } from '@lockstep/model';
 import { SINCE } from '@lockstep/model/internal';
 import {
   commonEnding,
@@ -46,9 +46,11 @@ const FLUSHED = forced('flush', 'the database was flushed');
 
 const NOBODY: readonly ByteString[] = [];
 
-/** Derives lock events from applied transactions. It keeps nothing per lock. */
+/** Derives lock events from applied transactions. It keeps nothing for a plain hold. */
 export class LockEvents {
   readonly clock: RevisionClock;
+  /** When a write last gave a lock more time. A lock that was never renewed has no entry. */
+  readonly renewedAt = new WeakMap<object, ClusterTimeMs>();
   readonly #rows: Rows;
   readonly #state: StateReader;
   readonly #observer: LockObserver;
@@ -172,6 +174,9 @@ export class LockEvents {
 
   #renewed(key: string, event: ChangeEvent, transaction: AppliedTransaction): void {
     const previous = event.previous as RedisRecord;
+    const isLonger = event.record!.deadline > previous.deadline && previous.deadline !== 0;
+    const renewedAt = isLonger ? transaction.time : this.renewedAt.get(previous);
+    if (renewedAt !== undefined) this.renewedAt.set(event.record!, renewedAt);
     const [owner] = ownersOf(previous, undefined);
     if (!owner) return;
     let use = this.#useOf(event);

@@ -120,17 +120,33 @@ export class RedisLockInspector implements LockInspector {
     const { owner, token, leaseMsLeft } = summary;
     const [db, key] = splitLockKey(joined);
     const note = this.#state.lockNote(keyspaceOf(db), key);
+    const record = this.#state.get(keyspaceOf(db), key)!;
+    const renewedAt = this.#events.renewedAt.get(record);
+    const renewedMsAgo = renewedAt === undefined ? undefined : Math.max(0, clusterMs - renewedAt);
     if (note?.sharers !== undefined) {
       return note.sharers
         .filter(({ deadline }) => deadline > this.#state.time)
-        .map((one) => ({ ...one, token, leaseMsLeft: Math.max(0, one.deadline - clusterMs) }));
+        .map((one) => ({
+          ...one,
+          token,
+          leaseMsLeft: Math.max(0, one.deadline - clusterMs),
+          // The key ends with its last holder, so only that one can have given it more time.
+          renewedMsAgo: one.deadline === record.deadline ? renewedMsAgo : undefined,
+        }));
     }
-    const record = this.#state.get(keyspaceOf(db), key)!;
     const { value, lease } = record;
     const readers = value.kind === 'string' ? [] : redissonHolders(value);
-    if (readers.length > 1) return readers.map((one) => ({ owner: one, token, leaseMsLeft }));
+    if (readers.length > 1)
+      return readers.map((one) => ({ owner: one, token, leaseMsLeft, renewedMsAgo }));
     const ageMs = note ? clusterMs - note.acquiredAt : this.#events.clock.ageOf(token, clusterMs);
-    const { id, handle: leaseHandle, ttlMs: leaseTtlMs } = this.#state.lease(lease) ?? {};
+    const { id, handle: leaseHandle, ttlMs } = this.#state.lease(lease) ?? {};
+    // A key does not store its TTL. It is the time from the key's last write to its deadline.
+    const writtenMsAgo = this.#events.clock.ageOf(record.modRevision, clusterMs);
+    const leaseTtlMs =
+      ttlMs ??
+      (writtenMsAgo === undefined || record.deadline === 0
+        ? undefined
+        : record.deadline - clusterMs + writtenMsAgo);
     const identifier = (note && decodeLockDetails(note.meta).meta) || undefined;
     const valueUse = valueUseOf(this.#state, key, record, note !== undefined);
     // No spread: V8 would give each result a hidden class, which only a full collection frees.
@@ -145,6 +161,7 @@ export class RedisLockInspector implements LockInspector {
         leaseMsLeft,
         leaseHandle,
         leaseTtlMs,
+        renewedMsAgo,
       },
     ];
   }
