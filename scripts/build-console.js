@@ -7,6 +7,7 @@ import { CONSOLE, changedAt, ROOT } from './workspace.js';
 const source = join(CONSOLE, 'src');
 const inputs = [
   join(ROOT, 'package-lock.json'),
+  join(ROOT, 'packages/model/src/names.ts'),
   ...['src', 'index.html', 'vite.config.js'].map((name) => join(CONSOLE, name)),
   ...readdirSync(source, { recursive: true, encoding: 'utf8' }).map((name) => join(source, name)),
 ];

@@ -1,8 +1,9 @@
-import { defineConfig } from 'vite';
+import { defaultClientConditions, defineConfig } from 'vite';
 
 export default defineConfig({
   // Relative addresses, so that a reverse proxy can serve the console under any path.
   base: './',
+  resolve: { conditions: ['@lockstep/source', ...defaultClientConditions] },
   oxc: { jsx: { runtime: 'automatic', importSource: 'preact' } },
   build: {
     // The content security policy allows no data: URLs.

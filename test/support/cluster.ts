@@ -188,6 +188,11 @@ export class Cluster {
     this.#surroundings = surroundings;
   }
 
+  /** Members that the caller has configured. `stop` removes the directory. */
+  static of(directory: string, members: readonly Member[]): Cluster {
+    return new Cluster(directory, members, [], {});
+  }
+
   static async start(
     count = 3,
     flags: readonly string[] = [],

@@ -25,6 +25,8 @@ export const COSTLY: readonly string[] = [
     'interop/advice',
     'interop/bridge/matrix/matrix',
     'interop/console/console',
+    'interop/console/incident',
+    'interop/console/names',
     'interop/consul/import',
     'interop/etcd',
     'interop/etcd-snapshot',

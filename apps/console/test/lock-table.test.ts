@@ -56,15 +56,16 @@ it('equals a table that is filtered and sorted anew after every change', () => {
   fc.assert(property, { seed: 1, numRuns: 60 });
 });
 
-it('notices a renewal, but not one of another grant', () => {
+it('finds a lock by its holder once the member has named that', () => {
   const table = new LockTable();
-  const held = { protocol: 'p', name: 'a', holder: 'h', token: 5, waiters: 0, leaseMsLeft: 900 };
+  const held = { protocol: 'p', name: 'a', holder: 'h', token: 5, waiters: 0 };
+  const found = () => table.view('name', { search: 'w7 · 10.0.0.7' }).length;
+  const who = { identifier: 'w7', client: { host: '10.0.0.7' } };
   table.replace([held], 0);
-  table.updateLeases([{ ...held, leaseMsLeft: 400 }], 500);
-  table.updateLeases([{ ...held, token: 6, leaseMsLeft: 5000 }], 600);
-  expect(table.get(held)).toMatchObject({ lock: { leaseMsLeft: 400 }, extendedAt: undefined });
-  table.updateLeases([{ ...held, leaseMsLeft: 800 }], 700);
-  expect(table.get(held)).toMatchObject({ extendedAt: 700, longestLeaseMs: 900 });
+  table.updateHolders([{ ...held, ...who, token: 6 }]);
+  expect(found()).toBe(0);
+  table.updateHolders([{ ...held, ...who }]);
+  expect(found()).toBe(1);
   table.apply([{ ...held, token: 6 }], [], 800);
-  expect(table.get(held)?.extendedAt).toBeUndefined();
+  expect(found()).toBe(0);
 });

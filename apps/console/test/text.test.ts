@@ -1,21 +1,28 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { formatCountdown, formatDuration, sentence } from '../src/text/format.ts';
-import { splitInvisible, visibleText } from '../src/text/invisible.ts';
+import { splitName, splitValue } from '../src/text/invisible.ts';
 import { bytesOf, hexDump, indentJson } from '../src/text/value.ts';
 import { diffValues } from '../src/text/value-diff.ts';
 
 describe('invisible characters', () => {
+  const marked = (parts) =>
+    parts.map(({ text, escaped }) => (escaped ? `⟨${text}⟩` : text)).join('');
+
   it.each([
     ['a\u202eb', 'a⟨U+202E⟩b'],
     ['\u0000\u001b[0m', '⟨U+0000⟩⟨U+001B⟩[0m'],
     ['a\u200b\u00a0\u3164\u{e0041}\ud800', 'a⟨U+200B⟩⟨U+00A0⟩⟨U+3164⟩⟨U+E0041⟩⟨U+D800⟩'],
-    ['a\r\n', 'a⟨\\r⟩⟨\\n⟩'],
+    ['a\r\n', 'a⟨\\r⟩\n'],
     ['größe 锁 🔒 قفل', 'größe 锁 🔒 قفل'],
-  ])('in %j are shown as %s', (text, shown) => expect(visibleText(text)).toBe(shown));
+  ])('in %j are shown as %s', (text, shown) => expect(marked(splitValue(text))).toBe(shown));
+
+  it('are spelled in a name as the commands spell them', () => {
+    expect(marked(splitName(' a\u200c\\xff\n'))).toBe('⟨\\x20⟩a⟨\\xe2\\x80\\x8c\\xff\\x0a⟩');
+  });
 
   it('leave the lines of a value alone', () => {
-    expect(splitInvisible('a\n\tb\r', true)).toEqual([
+    expect(splitValue('a\n\tb\r')).toEqual([
       { text: 'a\n\tb', escaped: false },
       { text: '\\r', escaped: true },
     ]);

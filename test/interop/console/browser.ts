@@ -5,6 +5,9 @@ import { which } from '../../support/tools.ts';
 /** A browser can starve the members, and one that loses its quorum drops its waiting clients. */
 export const PATIENT_MEMBERS = ['--election-timeout', '3s'];
 
+/** The browser resolves it to loopback, but does not treat it as a secure origin. */
+export const PLAIN_HOST = 'console.test';
+
 /** Starts the Chromium on the PATH, without its connections to other hosts. */
 export function launchBrowser(): Promise<Browser> {
   const executablePath = which('chromium');
@@ -15,7 +18,7 @@ export function launchBrowser(): Promise<Browser> {
     '--disable-background-networking',
     '--disable-component-update',
     '--disable-sync',
-    '--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.1',
+    `--host-resolver-rules=MAP ${PLAIN_HOST} 127.0.0.1, MAP * ~NOTFOUND, EXCLUDE 127.0.0.1`,
   ];
   return chromium.launch({ executablePath, args });
 }

@@ -2,6 +2,8 @@
 import type { ApiFailure } from '@lockstep/admin/api';
 
 const TIMEOUT_MS = 20_000;
+/** The pause before a request is repeated after a transient failure. */
+export const RETRY_MS = 2000;
 
 export type Query = Readonly<Record<string, string | number | undefined>>;
 
@@ -11,12 +13,16 @@ export class RequestError extends Error {
   readonly hint: string | undefined;
   /** Whether the requested change may have been applied despite the error. */
   readonly outcomeUnknown: boolean;
+  /** Whether the same request can succeed once the member or the cluster has recovered. */
+  readonly isTransient: boolean;
 
   constructor(status: number, failure: ApiFailure) {
     super(failure.error);
     this.status = status;
     this.hint = failure.hint;
     this.outcomeUnknown = failure.outcome === 'unknown';
+    // A long answer sends its status before it can fail.
+    this.isTransient = status < 400 || status === 429 || status >= 500;
   }
 }
 

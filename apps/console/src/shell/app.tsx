@@ -1,5 +1,6 @@
 import type { VNode } from 'preact';
 import { useEffect } from 'preact/hooks';
+import { RETRY_MS } from '../client/requests.ts';
 import { access, accessError, isLoginOpen, refreshAccess } from '../state/access.ts';
 import { live } from '../state/live.ts';
 import { useRoute } from '../state/route.ts';
@@ -14,8 +15,6 @@ import { LoginForm, LoginPage } from './login.tsx';
 import { PAGES } from './pages.ts';
 import { Shortcuts } from './shortcuts.tsx';
 import { TopBar } from './top-bar.tsx';
-
-const RETRY_MS = 2000;
 
 function Toast(): VNode {
   const text = useStore(toast).value;

@@ -5,14 +5,14 @@ import { linkTo, useRoute } from '../state/route.ts';
 import { useStore } from '../state/store.ts';
 import { formatTime, sentence } from '../text/format.ts';
 import { Icon } from '../widgets/icon.tsx';
-import { Text } from '../widgets/text.tsx';
+import { Message, Text } from '../widgets/text.tsx';
 
 const banner = (tone: 'warning' | 'error', title: string, text: ComponentChildren): VNode => (
   <div class={`banner notice ${tone}`} role="alert">
     <Icon name="warning" />
     <p>
       <strong>
-        <Text value={title} />
+        <Message text={title} />
       </strong>{' '}
       {text}
     </p>

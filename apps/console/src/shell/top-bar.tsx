@@ -54,10 +54,11 @@ function Account(): VNode | null {
   return (
     <button
       type="button"
-      class="button"
+      class="button account"
       onClick={view.loggedIn ? leave : () => isLoginOpen.set(true)}
     >
-      {view.loggedIn ? `Log out${view.tenant === undefined ? '' : ` ${view.tenant}`}` : 'Log in'}
+      {view.loggedIn ? 'Log out' : 'Log in'}{' '}
+      {view.loggedIn && view.tenant !== undefined && <ClippedText value={view.tenant} />}
     </button>
   );
 }

@@ -1,5 +1,5 @@
 import type { KeyEntry, KeyList } from '@lockstep/admin/api';
-import { get, type RequestError, withQuery } from '../client/requests.ts';
+import { get, RETRY_MS, type RequestError, withQuery } from '../client/requests.ts';
 import { Store } from './store.ts';
 
 const PAGE_SIZE = 500;
@@ -66,6 +66,11 @@ export class KeyTree extends Store {
       Object.assign(level, { entries: [...level.entries, ...entries], next, error: undefined });
     } catch (error) {
       level.error = error as RequestError;
+      const retry = (): void => {
+        const isShown = this.listeners.size > 0 && this.#levels.get(prefix) === level;
+        if (isShown && level.error === error) void this.loadMore(prefix);
+      };
+      if (level.error.isTransient) setTimeout(retry, RETRY_MS);
     }
     level.isLoading = false;
     this.#update();

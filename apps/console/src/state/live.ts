@@ -74,6 +74,12 @@ class Live extends Store {
     this.#stream?.send({ type: 'visible', locks: this.#visible });
   }
 
+  /** Adds who holds these locks. The stream reports that only for the rows on screen. */
+  addHolders(locks: readonly Lock[]): void {
+    this.locks.updateHolders(locks);
+    this.changed();
+  }
+
   #receive(message: StreamMessage): void {
     const now = performance.now();
     switch (message.type) {

@@ -1,22 +1,22 @@
 // All locks of the cluster, sorted and filtered. Changes are collected, and merged into the sorted
 // rows in one pass when the page next renders. Only a load or another order sorts everything.
 import type { Lock, LockId } from '@lockstep/admin/api';
+import { searchFor } from '@lockstep/model/internal/names';
+import { whoParts } from '../text/client.ts';
 
 export interface LockRow {
   readonly id: string;
   lock: Lock;
   /** When `lock` arrived, on the caller's clock. */
   receivedAt: number;
-  /** The longest remaining time seen for this grant's lease. The stream does not carry the TTL. */
+  /** The scale of the lease's bar: the longest remaining time seen for this grant. */
   longestLeaseMs: number;
-  /** When this grant's lease was last seen to grow. */
-  extendedAt: number | undefined;
 }
 
 export type LockOrder = 'waiters' | 'name' | 'token';
 
 export interface LockFilter {
-  /** Part of the name or the holder, in any case, or the whole token. */
+  /** Part of the name or of what the Holder column shows, in any case, or the whole token. */
   readonly search: string;
   readonly protocol: string | undefined;
   readonly contendedOnly: boolean;
@@ -39,16 +39,14 @@ export const idOf = ({ protocol, name }: LockId): string => `${protocol} ${name}
 /** Returns undefined if every row matches. */
 function matcherOf(filter: LockFilter): ((row: LockRow) => boolean) | undefined {
   const { search, protocol, contendedOnly } = filter;
-  const text = search.trim().toLowerCase();
+  const text = search.trim();
   if (text === '' && protocol === undefined && !contendedOnly) return undefined;
   const token = /^\d+$/.test(text) ? Number(text) : undefined;
+  const isFound = searchFor(text);
   return ({ lock }) =>
     (protocol === undefined || lock.protocol === protocol) &&
     (!contendedOnly || lock.waiters > 0) &&
-    (text === '' ||
-      lock.token === token ||
-      lock.name.toLowerCase().includes(text) ||
-      lock.holder.toLowerCase().includes(text));
+    (text === '' || lock.token === token || isFound([lock.name, lock.holder, ...whoParts(lock)]));
 }
 
 /** The index of the first row that does not sort before `row`. */
@@ -103,12 +101,9 @@ function rowOf(lock: Lock, now: number, previous: LockRow | undefined): LockRow 
     lock,
     receivedAt: now,
     longestLeaseMs: lock.leaseMsLeft ?? 0,
-    extendedAt: undefined,
   };
   if (previous?.lock.token === lock.token) {
-    const hasGrown = row.longestLeaseMs > (previous.lock.leaseMsLeft ?? Number.POSITIVE_INFINITY);
     if (previous.lock.holder === lock.holder) row.lock = { ...whoOf(previous.lock), ...lock };
-    row.extendedAt = hasGrown ? now : previous.extendedAt;
     row.longestLeaseMs = Math.max(row.longestLeaseMs, previous.longestLeaseMs);
   }
   return row;
@@ -185,11 +180,14 @@ export class LockTable {
     }
   }
 
-  /** Adds who the holders are. Neither the order nor the search depends on that. */
+  /** Adds who the holders are. The search depends on that, so a row with news is filtered again. */
   updateHolders(locks: readonly Lock[]): void {
     for (const named of locks) {
       const row = this.get(named);
-      if (row?.lock.token === named.token) row.lock = { ...row.lock, ...whoOf(named) };
+      if (row?.lock.token !== named.token) continue;
+      const lock = { ...row.lock, ...whoOf(named) };
+      if (String(whoParts(lock)) === String(whoParts(row.lock))) row.lock = lock;
+      else this.#put({ ...row, lock });
     }
   }
 

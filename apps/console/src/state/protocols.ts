@@ -1,6 +1,6 @@
 import type { ProtocolList } from '@lockstep/admin/api';
 import { useMemo } from 'preact/hooks';
-import { get } from '../client/requests.ts';
+import { get, RETRY_MS, type RequestError } from '../client/requests.ts';
 import { Cell, useStore } from './store.ts';
 
 /** The stylesheet defines `--series-0` to `--series-4`. */
@@ -21,11 +21,16 @@ export function useProtocols(): readonly Protocol[] {
   return useMemo(() => protocolsOf(all), [all]);
 }
 
-/** A failure leaves the list as it is: every new connection loads it again. */
+let retry: number | undefined;
+
+/** A failure leaves the list as it is. */
 export function loadProtocols(): void {
   get<ProtocolList>('protocols').then(
     (list) => keySets.set(list.protocols),
-    () => {},
+    (error: RequestError) => {
+      clearTimeout(retry);
+      if (error.isTransient) retry = setTimeout(loadProtocols, RETRY_MS);
+    },
   );
 }
 

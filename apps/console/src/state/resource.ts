@@ -1,5 +1,6 @@
+import type { MissingMember } from '@lockstep/admin/api';
 import { useEffect, useState } from 'preact/hooks';
-import { get, type RequestError } from '../client/requests.ts';
+import { get, RETRY_MS, type RequestError } from '../client/requests.ts';
 
 /** After a slow answer, the pause is this many times as long as the request took. */
 const PAUSE_FACTOR = 5;
@@ -19,7 +20,10 @@ export interface Refresh {
   readonly version?: unknown;
 }
 
-/** Loads a route under `/api`; nothing while `path` is undefined. A hidden tab does not poll. */
+/**
+ * Loads a route under `/api`; nothing while `path` is undefined. It asks again after a transient
+ * failure, and after an answer that lacks a member's part. A hidden tab does not poll.
+ */
 export function useResource<T>(path: string | undefined, refresh: Refresh = {}): Resource<T> {
   const { everyMs, version } = refresh;
   const [state, setState] = useState<Resource<T> & { readonly path?: string }>({ receivedAt: 0 });
@@ -28,25 +32,29 @@ export function useResource<T>(path: string | undefined, refresh: Refresh = {}):
     let isWanted = true;
     let timer: number | undefined;
     const poll = (): void => {
-      if (document.hidden) timer = setTimeout(poll, everyMs);
+      if (document.hidden) timer = setTimeout(poll, everyMs ?? RETRY_MS);
       else void load();
     };
     const load = async (): Promise<void> => {
       const startedAt = performance.now();
+      let isIncomplete: boolean;
       try {
-        const data = await get<T>(path);
+        const data = await get<T & { readonly missing?: readonly MissingMember[] }>(path);
+        isIncomplete = (data.missing?.length ?? 0) > 0;
         if (isWanted) setState({ path, data, receivedAt: performance.now() });
       } catch (thrown) {
         const error = thrown as RequestError;
+        isIncomplete = error.isTransient;
         const failed = (last: typeof state): typeof state =>
           last.path === path && error.status !== 404
             ? { ...last, error }
             : { path, error, receivedAt: 0 };
         if (isWanted) setState(failed);
       }
-      if (!isWanted || everyMs === undefined) return;
+      const intervalMs = isIncomplete ? Math.min(everyMs ?? RETRY_MS, RETRY_MS) : everyMs;
+      if (!isWanted || intervalMs === undefined) return;
       const pauseMs = Math.min((performance.now() - startedAt) * PAUSE_FACTOR, PAUSE_MAX_MS);
-      timer = setTimeout(poll, Math.max(everyMs, pauseMs));
+      timer = setTimeout(poll, Math.max(intervalMs, pauseMs));
     };
     void load();
     return () => {

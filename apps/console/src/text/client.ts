@@ -1,4 +1,5 @@
 import type { ClientIdentity } from '@lockstep/admin/api';
+import { NAME_SEPARATOR, shownName } from '@lockstep/model/internal/names';
 
 export function addressOf({ host, port }: ClientIdentity): string {
   if (port === undefined) return host;
@@ -19,8 +20,15 @@ interface Who {
 export const nameOf = ({ identifier, client }: Who): string | undefined =>
   identifier ?? client?.name;
 
-/** One line, with the most telling part first. Empty if nothing is known. */
-export function whoText({ identifier, client }: Who): string {
+/** Several names on one line, as a search box accepts them. */
+export const joinNames = (names: readonly string[]): string =>
+  names.map(shownName).join(NAME_SEPARATOR);
+
+/** The most telling part comes first. */
+export function whoParts({ identifier, client }: Who): string[] {
   const parts = client === undefined ? [] : [client.host, ...namesOf(client)];
-  return [...(identifier === undefined ? [] : [identifier]), ...parts].join(' · ');
+  return identifier === undefined ? parts : [identifier, ...parts];
 }
+
+/** Empty if nothing is known. */
+export const whoText = (who: Who): string => joinNames(whoParts(who));

@@ -1,8 +1,9 @@
 // Clients choose names and values. A character that draws nothing, or reverses the text around it,
 // could make one lock look like another, so the console shows each as an escape sequence.
+import { shownName } from '@lockstep/model/internal/names';
 
-const INVISIBLE = /((?! )[\p{Cc}\p{Cf}\p{Cs}\p{Z}\p{Default_Ignorable_Code_Point}])/u;
-const SHORT_ESCAPES: Readonly<Record<string, string>> = { '\n': '\\n', '\r': '\\r', '\t': '\\t' };
+const INVISIBLE = /((?![ \n\t])[\p{Cc}\p{Cf}\p{Cs}\p{Z}\p{Default_Ignorable_Code_Point}])/u;
+const BYTES = /((?:\\x[0-9a-f]{2})+)/;
 
 export interface TextPart {
   readonly text: string;
@@ -12,25 +13,18 @@ export interface TextPart {
 
 function escapeOf(character: string): string {
   const digits = character.codePointAt(0)!.toString(16).toUpperCase().padStart(4, '0');
-  return SHORT_ESCAPES[character] ?? `U+${digits}`;
+  return character === '\r' ? '\\r' : `U+${digits}`;
 }
 
-/** With `multiline`, line feeds and tabs stay as they are. */
-export function splitInvisible(text: string, multiline = false): TextPart[] {
-  const parts: TextPart[] = [];
-  text.split(INVISIBLE).forEach((piece, index) => {
-    const last = parts.at(-1);
-    if (index % 2 === 1 && !(multiline && (piece === '\n' || piece === '\t'))) {
-      parts.push({ text: escapeOf(piece), escaped: true });
-    } else if (last?.escaped === false) {
-      parts[parts.length - 1] = { text: last.text + piece, escaped: false };
-    } else if (piece !== '') parts.push({ text: piece, escaped: false });
-  });
-  return parts;
-}
+/** `pattern` has one group, which matches what is escaped. */
+const split = (text: string, pattern: RegExp, show: (match: string) => string): TextPart[] =>
+  text
+    .split(pattern)
+    .map((piece, at) => ({ text: at % 2 === 1 ? show(piece) : piece, escaped: at % 2 === 1 }))
+    .filter((part) => part.text !== '');
 
-/** For attributes and titles, which cannot set escapes apart by style. */
-export const visibleText = (text: string): string =>
-  splitInvisible(text)
-    .map((part) => (part.escaped ? `⟨${part.text}⟩` : part.text))
-    .join('');
+/** A name, or a line with names, in the spelling of the commands and the alarms. */
+export const splitName = (name: string): TextPart[] => split(shownName(name), BYTES, String);
+
+/** In a value, `\xNN` is ordinary text. Line feeds and tabs stay as they are. */
+export const splitValue = (value: string): TextPart[] => split(value, INVISIBLE, escapeOf);

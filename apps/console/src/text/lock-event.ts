@@ -2,6 +2,9 @@ import type { Hold, LockEvent } from '@lockstep/admin/api';
 import { addressOf } from './client.ts';
 import { formatDuration, formatTime } from './format.ts';
 
+/** Stands for a digest, which differs between members and tells a reader nothing. */
+export const VALUE_NOT_KEPT = 'value not kept';
+
 /** The details of a lock event, other than its kind and owner. */
 export function lockEventFacts({ token, waitedMs, heldMs, by, reason }: LockEvent): string {
   const facts = [

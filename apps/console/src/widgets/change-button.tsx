@@ -4,16 +4,19 @@ import { useIsCurrent } from '../state/live.ts';
 import { useStore } from '../state/store.ts';
 
 interface Props {
+  /** Why nobody can make this change. */
+  readonly refusal?: string | undefined;
   readonly onClick: () => void;
   readonly children: ComponentChildren;
 }
 
 /** Starts a change to the cluster. If this browser cannot make one, it says why. */
-export function ChangeButton({ onClick, children }: Props): VNode {
+export function ChangeButton({ refusal, onClick, children }: Props): VNode {
   const { mayChange = false, canLogIn = false, tenant } = useStore(access).value ?? {};
   const isCurrent = useIsCurrent();
   let obstacle: string | undefined;
-  if (!isCurrent) obstacle = 'Needs a member with a quorum';
+  if (refusal !== undefined) obstacle = refusal;
+  else if (!isCurrent) obstacle = 'Needs a member with a quorum';
   else if (tenant !== undefined) obstacle = 'Needs an administrator';
   else if (!mayChange && !canLogIn) obstacle = 'Needs a local connection or an admin certificate';
   return (

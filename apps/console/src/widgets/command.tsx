@@ -6,7 +6,7 @@ import { Text } from './text.tsx';
 export const Command = ({ text }: { readonly text: string }): VNode => (
   <div class="command">
     <code>
-      <Text value={text} />
+      <Text value={text} verbatim />
     </code>
     <CopyButton label="Copy command" text={() => text} />
   </div>

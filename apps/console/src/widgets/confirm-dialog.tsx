@@ -12,17 +12,20 @@ interface Props {
   readonly title: string;
   /** The text of the button that makes the change. */
   readonly action: string;
+  /** The user has something else to decide first. */
+  readonly isBlocked?: boolean;
   readonly onConfirm: (reason: string) => Promise<void>;
   readonly onClose: () => void;
   readonly children: ComponentChildren;
 }
 
 /** Asks for the reason of a change, makes the change, and stays open if that fails. */
-export function ConfirmDialog({ title, action, onConfirm, onClose, children }: Props): VNode {
+export function ConfirmDialog(props: Props): VNode {
+  const { title, action, isBlocked, onConfirm, onClose, children } = props;
   const [reason, setReason] = useState('');
   const [isBusy, setBusy] = useState(false);
   const [error, setError] = useState<RequestError>();
-  const isReady = reason.trim() !== '' && !isBusy;
+  const isReady = reason.trim() !== '' && !isBusy && !isBlocked;
   const submit = async (event: Event): Promise<void> => {
     event.preventDefault();
     if (!isReady) return;
@@ -66,7 +69,7 @@ export function ConfirmDialog({ title, action, onConfirm, onClose, children }: P
           <button type="button" class="button" onClick={onClose}>
             Cancel
           </button>
-          <button type="submit" class="button danger" disabled={!isReady}>
+          <button type="submit" class="button danger" aria-disabled={!isReady}>
             {isBusy ? 'Working…' : action}
           </button>
         </footer>

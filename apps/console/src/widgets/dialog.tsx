@@ -1,6 +1,6 @@
 import type { ComponentChildren, VNode } from 'preact';
 import { useId, useLayoutEffect, useRef } from 'preact/hooks';
-import { useReturnFocus } from './return-focus.ts';
+import { useKeptFocus, useReturnFocus } from './return-focus.ts';
 
 interface Props {
   readonly title: string;
@@ -13,6 +13,7 @@ export function Dialog({ title, onClose, children }: Props): VNode {
   const dialog = useRef<HTMLDialogElement>(null);
   const titleId = useId();
   useReturnFocus();
+  useKeptFocus(dialog);
   useLayoutEffect(() => dialog.current!.showModal(), []);
   return (
     <dialog ref={dialog} aria-labelledby={titleId} onClose={onClose}>

@@ -1,9 +1,10 @@
+import { shownName } from '@lockstep/model/internal/names';
 import type { ComponentChildren, VNode } from 'preact';
 import { useLayoutEffect, useRef } from 'preact/hooks';
 import { CopyButton } from './copy-button.tsx';
 import { Icon } from './icon.tsx';
 import { ProtocolTag } from './protocol-tag.tsx';
-import { useReturnFocus } from './return-focus.ts';
+import { useKeptFocus, useReturnFocus } from './return-focus.ts';
 import { Text } from './text.tsx';
 
 interface Props {
@@ -19,10 +20,13 @@ interface Props {
 export function Panel({ kind, protocol, name, onClose, children }: Props): VNode {
   const panel = useRef<HTMLElement>(null);
   useReturnFocus();
+  useKeptFocus(panel);
   useLayoutEffect(() => panel.current!.focus({ preventScroll: true }), []);
   useLayoutEffect(() => {
     const closeOnEscape = ({ key, target }: KeyboardEvent): void => {
-      const isTaken = target instanceof HTMLInputElement || document.querySelector('dialog');
+      // In a search box that has text, Escape clears the text.
+      const clears = (target as Element).matches('[type=search]:not(:placeholder-shown)');
+      const isTaken = clears || document.querySelector('dialog');
       if (key === 'Escape' && !isTaken) onClose();
     };
     addEventListener('keydown', closeOnEscape);
@@ -37,7 +41,7 @@ export function Panel({ kind, protocol, name, onClose, children }: Props): VNode
           </h2>
           {protocol !== undefined && <ProtocolTag name={protocol} />}
         </div>
-        <CopyButton label="Copy name" text={() => name} />
+        <CopyButton label="Copy name" text={() => shownName(name)} />
         <CopyButton label="Copy link" icon="link" text={() => location.href} />
         <button
           type="button"

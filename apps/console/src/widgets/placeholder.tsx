@@ -3,7 +3,7 @@ import type { ComponentChildren, VNode } from 'preact';
 import type { RequestError } from '../client/requests.ts';
 import { sentence } from '../text/format.ts';
 import { Icon, type IconName } from './icon.tsx';
-import { Text } from './text.tsx';
+import { Message } from './text.tsx';
 
 interface EmptyProps {
   readonly icon: IconName;
@@ -31,9 +31,9 @@ export const Failure = ({ error }: { readonly error: RequestError }): VNode => (
     <Icon name="warning" />
     <p>
       <strong>
-        <Text value={sentence(error.message)} />
+        <Message text={sentence(error.message)} />
       </strong>{' '}
-      {error.hint && <Text value={sentence(error.hint)} />}
+      {error.hint && <Message text={sentence(error.hint)} />}
     </p>
   </div>
 );

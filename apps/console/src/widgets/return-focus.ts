@@ -1,3 +1,4 @@
+import type { RefObject } from 'preact';
 import { useLayoutEffect } from 'preact/hooks';
 
 /** If the calling component unmounts with the focus, restores the previous focus. */
@@ -15,4 +16,23 @@ export function useReturnFocus(): void {
         }
       });
   }, []);
+}
+
+/** If the focused control of a panel or dialog is removed or disabled, focuses the container. */
+export function useKeptFocus(container: RefObject<HTMLElement | null>): void {
+  useLayoutEffect(() => {
+    const element = container.current!;
+    let control: Element | undefined;
+    element.addEventListener('focusin', ({ target }) => {
+      if ((target as Element).closest('dialog, .panel') === element) control = target as Element;
+    });
+    const observer = new MutationObserver(() => {
+      if (control === undefined || (control.isConnected && !control.matches(':disabled'))) return;
+      const isLost = [document.body, control].includes(document.activeElement!);
+      control = undefined;
+      if (isLost) element.focus({ preventScroll: true });
+    });
+    observer.observe(element, { subtree: true, childList: true, attributeFilter: ['disabled'] });
+    return () => observer.disconnect();
+  }, [container]);
 }

@@ -1,22 +1,42 @@
-import type { VNode } from 'preact';
-import { splitInvisible } from '../text/invisible.ts';
+import type { ComponentChildren, VNode } from 'preact';
+import { splitName, splitValue, type TextPart } from '../text/invisible.ts';
+
+/** Words between backticks, which is how the server marks a command. */
+const CODE = /(?<=^|[ (])`([^`]+)`(?=$|[ .,;:)])/;
+
+const render = (parts: readonly TextPart[]): ComponentChildren =>
+  parts.map(({ text, escaped }, index) =>
+    escaped ? (
+      <span key={index} class="escape">
+        {text}
+      </span>
+    ) : (
+      text
+    ),
+  );
 
 interface Props {
   readonly value: string;
-  readonly multiline?: boolean;
+  /** It is a key's value or a command, and not a name. */
+  readonly verbatim?: boolean;
 }
 
 /** Untrusted text, with bidirectional isolation and with invisible characters escaped. */
-export const Text = ({ value, multiline }: Props): VNode => (
+export const Text = ({ value, verbatim }: Props): VNode => (
+  <bdi dir="ltr">{render(verbatim ? splitValue(value) : splitName(value))}</bdi>
+);
+
+/** Sentences from the server. Commands in them are set as code. */
+export const Message = ({ text }: { readonly text: string }): VNode => (
   <bdi dir="ltr">
-    {splitInvisible(value, multiline).map(({ text, escaped }, index) =>
-      escaped ? (
-        <span key={index} class="escape">
-          {text}
-        </span>
-      ) : (
-        text
-      ),
-    )}
+    {text
+      .split(CODE)
+      .map((piece, index) =>
+        index % 2 === 1 ? (
+          <code key={index}>{render(splitValue(piece))}</code>
+        ) : (
+          render(splitValue(piece))
+        ),
+      )}
   </bdi>
 );

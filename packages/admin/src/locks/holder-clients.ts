@@ -52,7 +52,7 @@ export async function withHolderClients(
   return { locks: withClients(first, found).concat(locks.slice(LOCKS_MAX)), ...missingOf(found) };
 }
 
-/** The locks whose first holder has that identifier or client. It asks about a thousand at a time. */
+/** The locks whose first holder has that identifier or client. It asks in batches. */
 export async function locksOfClient(
   call: ApiCall,
   all: readonly Lock[],

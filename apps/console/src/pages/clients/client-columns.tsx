@@ -1,5 +1,5 @@
 import type { ClientRow } from '@lockstep/admin/api';
-import { addressOf, namesOf } from '../../text/client.ts';
+import { addressOf, joinNames, namesOf } from '../../text/client.ts';
 import { formatBytes, formatCount, plural } from '../../text/format.ts';
 import { Badge } from '../../widgets/badge.tsx';
 import { ClippedText } from '../../widgets/clipped-text.tsx';
@@ -32,7 +32,7 @@ export const CLIENT_COLUMNS: readonly Column<ListedClient>[] = [
         <ClippedText
           value={
             client.closedConnections === undefined
-              ? namesOf(client).join(' · ')
+              ? joinNames(namesOf(client))
               : plural(client.closedConnections, 'closed connection')
           }
         />

@@ -4,7 +4,7 @@ import { sentence } from '../../text/format.ts';
 import { Badge } from '../../widgets/badge.tsx';
 import { Command } from '../../widgets/command.tsx';
 import { Icon } from '../../widgets/icon.tsx';
-import { Text } from '../../widgets/text.tsx';
+import { Message, Text } from '../../widgets/text.tsx';
 
 export function Alarms({ alarms }: { readonly alarms: readonly Alarm[] }): VNode | null {
   if (alarms.length === 0) return null;
@@ -16,14 +16,14 @@ export function Alarms({ alarms }: { readonly alarms: readonly Alarm[] }): VNode
           <div>
             <p>
               <strong>
-                <Text value={sentence(reason)} />
+                <Message text={sentence(reason)} />
               </strong>{' '}
               <Badge tone={level}>
                 <Text value={member === undefined ? id : `${id} · ${member}`} />
               </Badge>
             </p>
             <p>
-              <Text value={sentence(remedy)} />
+              <Message text={sentence(remedy)} />
             </p>
             <Command text={command} />
           </div>

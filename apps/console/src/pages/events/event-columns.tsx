@@ -31,7 +31,7 @@ export const EVENT_COLUMNS: readonly Column<LoggedEvent>[] = [
     title: 'Details',
     cell: ({ source, event }) =>
       source === 'cluster' ? (
-        <ClippedText value={event.text} />
+        <ClippedText value={event.text} isMessage={event.kind !== 'audit'} />
       ) : (
         <div class="lock-event">
           <ClippedText value={event.name} />

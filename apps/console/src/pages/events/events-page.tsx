@@ -1,3 +1,4 @@
+import { searchFor } from '@lockstep/model/internal/names';
 import type { VNode } from 'preact';
 import { useMemo, useState } from 'preact/hooks';
 import { useNow } from '../../state/clock.ts';
@@ -5,6 +6,7 @@ import type { LoggedEvent } from '../../state/event-log.ts';
 import { live } from '../../state/live.ts';
 import { linkTo, setParams, useRoute } from '../../state/route.ts';
 import { formatCount } from '../../text/format.ts';
+import { lockEventFacts } from '../../text/lock-event.ts';
 import { Choice } from '../../widgets/choice.tsx';
 import { Icon } from '../../widgets/icon.tsx';
 import { Empty } from '../../widgets/placeholder.tsx';
@@ -25,9 +27,9 @@ function isInGroup({ source, event }: LoggedEvent, group: string | undefined): b
   return event.kind === 'expired' || event.kind === 'forced';
 }
 
-function searchedText({ source, event }: LoggedEvent): string {
-  if (source === 'cluster') return `${event.kind} ${event.text}`;
-  return `${event.kind} ${event.protocol} ${event.name} ${event.owner} ${event.reason ?? ''}`;
+function searchedTexts({ source, event }: LoggedEvent): string[] {
+  if (source === 'cluster') return [`${event.kind} ${event.text}`];
+  return [`${event.kind} ${event.protocol} ${event.name} ${event.owner}`, lockEventFacts(event)];
 }
 
 function openLock({ source, event }: LoggedEvent): void {
@@ -45,10 +47,10 @@ export function EventsPage(): VNode {
   const [pausedAt, setPausedAt] = useState<number>();
   const [resumes, setResumes] = useState(0);
   const events = useMemo(() => live.events.newestFirst(), [pausedAt ?? received]);
-  const search = q.trim().toLowerCase();
+  const search = q.trim();
   const rows = useMemo(() => {
-    const matches = (one: LoggedEvent): boolean =>
-      search === '' || searchedText(one).toLowerCase().includes(search);
+    const isFound = searchFor(search);
+    const matches = (one: LoggedEvent): boolean => search === '' || isFound(searchedTexts(one));
     return events.filter((one) => isInGroup(one, show) && matches(one));
   }, [events, show, search]);
   const isPaused = pausedAt !== undefined;

@@ -29,7 +29,7 @@ export function DiffView({ before, after }: Props): VNode {
                 <td>{newNumber}</td>
                 <td>{SIGNS[kind]}</td>
                 <td>
-                  <Text value={text.slice(0, LINE_LENGTH_MAX)} multiline />
+                  <Text value={text.slice(0, LINE_LENGTH_MAX)} verbatim />
                   {text.length > LINE_LENGTH_MAX && <span class="escape">line cut short</span>}
                 </td>
               </tr>

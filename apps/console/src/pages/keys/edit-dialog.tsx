@@ -1,51 +1,107 @@
-import type { KeyChange, KeyChangeReply, KeyRecord } from '@lockstep/admin/api';
+import type { KeyRecord } from '@lockstep/admin/api';
 import type { VNode } from 'preact';
 import { useMemo, useState } from 'preact/hooks';
-import { post } from '../../client/requests.ts';
 import { showToast } from '../../state/toast.ts';
 import { ConfirmDialog } from '../../widgets/confirm-dialog.tsx';
+import { Text } from '../../widgets/text.tsx';
 import { DiffView } from './diff-view.tsx';
+import { useSeenKey } from './seen-key.ts';
+import { NO_VALUE } from './value-at.ts';
 
 /** A text area has only line feeds. */
 const withLineEnds = (text: string, original: string): string =>
   text.replace(/\r\n?|\n/g, original.includes('\r') ? '\r\n' : '\n');
 
-/** A put would drop a lease, replace a collection by its preview, or change mixed line ends. */
-export const isEditable = ({ value, leaseMsLeft, facts }: KeyRecord): boolean =>
-  'text' in value &&
-  (leaseMsLeft ?? facts.session ?? facts.size) === undefined &&
-  withLineEnds(value.text, value.text) === value.text;
+const textOf = (record: KeyRecord | undefined): string =>
+  record !== undefined && 'text' in record.value ? record.value.text : '';
+
+/** Why the key cannot be edited. Undefined if it can. */
+export function editRefusal({ value, leaseMsLeft, facts }: KeyRecord): string | undefined {
+  if (facts.size !== undefined) return 'This is only a preview of a collection';
+  if (!('text' in value)) return 'The value is not text';
+  if ((leaseMsLeft ?? facts.session) !== undefined) return 'Saving would drop its TTL or session';
+  const keepsLineEnds = withLineEnds(value.text, value.text) === value.text;
+  return keepsLineEnds ? undefined : 'Saving would change its line ends';
+}
+
+interface ConflictProps {
+  /** Undefined: the key was deleted. */
+  readonly theirs: KeyRecord | undefined;
+  /** Called with the text to go on with, if that is not the user's own. */
+  readonly onChoose: (text?: string) => void;
+}
+
+function Conflict({ theirs, onChoose }: ConflictProps): VNode {
+  const refusal = theirs && editRefusal(theirs);
+  return (
+    <fieldset class="conflict" aria-label="Their value">
+      <p>
+        <strong>Someone else has {theirs ? 'saved this value' : 'deleted the key'}.</strong>{' '}
+        {refusal && `It can no longer be edited here. ${refusal}.`}
+      </p>
+      {textOf(theirs) !== '' && (
+        <pre class="value wrapped">
+          <Text value={textOf(theirs)} verbatim />
+        </pre>
+      )}
+      {refusal === undefined && (
+        <div class="actions">
+          <button type="button" class="button" onClick={() => onChoose()}>
+            Keep my text
+          </button>
+          {theirs && (
+            <button type="button" class="button" onClick={() => onChoose(textOf(theirs))}>
+              Edit their value
+            </button>
+          )}
+        </div>
+      )}
+    </fieldset>
+  );
+}
 
 interface Props {
   readonly protocol: string;
-  /** What the user saw. The member refuses the write if the key has changed since. */
   readonly record: KeyRecord;
   readonly onClose: () => void;
 }
 
 export function EditDialog({ protocol, record, onClose }: Props): VNode {
-  const { key, modRevision: ifRevision } = record;
-  const original = 'text' in record.value ? record.value.text : '';
-  const [typed, setTyped] = useState(original);
-  const value = useMemo(() => ({ text: withLineEnds(typed, original) }), [typed]);
+  const { seen, write } = useSeenKey(record);
+  /** The version that the user has agreed to replace. */
+  const [replaced, setReplaced] = useState<KeyRecord | undefined>(record);
+  const [typed, setTyped] = useState(textOf(record));
+  const original = textOf(replaced ?? record);
+  const value = useMemo(() => ({ text: withLineEnds(typed, original) }), [typed, original]);
   const save = async (reason: string): Promise<void> => {
-    const change: KeyChange = { action: 'put', protocol, key, value, ifRevision, reason };
-    showToast(`Saved as revision ${(await post<KeyChangeReply>('key', change)).revision}.`);
+    const { revision } = await write({ action: 'put', protocol, key: record.key, value, reason });
+    showToast(`Saved as revision ${revision}.`);
+  };
+  const choose = (text = typed): void => {
+    setTyped(text);
+    setReplaced(seen);
   };
   return (
-    <ConfirmDialog title="Edit the value" action="Save" onConfirm={save} onClose={onClose}>
+    <ConfirmDialog
+      title="Edit the value"
+      action="Save"
+      isBlocked={seen !== replaced}
+      onConfirm={save}
+      onClose={onClose}
+    >
       <label class="field">
         New value
         <textarea
           autofocus
           class="value mono"
-          rows={8}
+          rows={seen === replaced ? 8 : 4}
           spellcheck={false}
           value={typed}
           onInput={(event) => setTyped(event.currentTarget.value)}
         />
       </label>
-      <DiffView before={record.value} after={value} />
+      {seen !== replaced && <Conflict theirs={seen} onChoose={choose} />}
+      <DiffView before={seen?.value ?? NO_VALUE} after={value} />
     </ConfirmDialog>
   );
 }

@@ -3,11 +3,12 @@ import type { VNode } from 'preact';
 import { useState } from 'preact/hooks';
 import { withQuery } from '../../client/requests.ts';
 import { useResource } from '../../state/resource.ts';
-import { addressOf, namesOf } from '../../text/client.ts';
+import { addressOf, joinNames, namesOf } from '../../text/client.ts';
 import { formatDayAndTime } from '../../text/format.ts';
 import { MissingMembers } from '../../widgets/missing-members.tsx';
+import { Pager } from '../../widgets/pager.tsx';
 import { Failure } from '../../widgets/placeholder.tsx';
-import { Text } from '../../widgets/text.tsx';
+import { Message, Text } from '../../widgets/text.tsx';
 import { DiffView } from './diff-view.tsx';
 import { NO_VALUE } from './value-at.ts';
 
@@ -28,7 +29,7 @@ function Version({
   const [older, newer] = [bytesIn(before), bytesIn(after)];
   const written = !before ? 'created' : after ? 'changed' : 'deleted';
   const verb = erased ? 'old values erased' : bulk ? 'changed in bulk' : written;
-  const author = client ? [addressOf(client), ...namesOf(client)].join(' · ') : 'an unknown client';
+  const author = client ? joinNames([addressOf(client), ...namesOf(client)]) : 'an unknown client';
   return (
     <li>
       <details open={isOpen} onToggle={(event) => setOpen(event.currentTarget.open)}>
@@ -71,16 +72,11 @@ export function KeyChanges({ protocol, name: key, modRevision }: Props): VNode {
     <section>
       <div class="section-header">
         <h3>Who changed it</h3>
-        {before && (
-          <button type="button" class="button" onClick={() => setBefore(undefined)}>
-            Latest
-          </button>
-        )}
-        {data?.next && (
-          <button type="button" class="button" onClick={() => setBefore(data.next)}>
-            Earlier
-          </button>
-        )}
+        <Pager
+          newest="Latest"
+          onEarlier={data?.next === undefined ? undefined : () => setBefore(data.next)}
+          onNewest={before === undefined ? undefined : () => setBefore(undefined)}
+        />
       </div>
       {error && <Failure error={error} />}
       <MissingMembers missing={data?.missing} title="Some authors are not shown" />
@@ -92,7 +88,7 @@ export function KeyChanges({ protocol, name: key, modRevision }: Props): VNode {
       {data?.gaps.map(({ from, until, reason }, index) => (
         <p key={index} class="muted small">
           Gap {from > 0 && `from ${formatDayAndTime(from)} `}until {formatDayAndTime(until)}:{' '}
-          <Text value={reason} />
+          <Message text={reason} />
         </p>
       ))}
     </section>

@@ -11,7 +11,7 @@ import { Icon } from '../../widgets/icon.tsx';
 import { Panel } from '../../widgets/panel.tsx';
 import { Failure, Loading } from '../../widgets/placeholder.tsx';
 import { Text } from '../../widgets/text.tsx';
-import { EditDialog, isEditable } from './edit-dialog.tsx';
+import { EditDialog, editRefusal } from './edit-dialog.tsx';
 import { KeyChanges } from './key-changes.tsx';
 import { KeyHistory } from './key-history.tsx';
 import { ValueView } from './value-view.tsx';
@@ -74,7 +74,9 @@ export function KeyPanel(props: { readonly protocol: Protocol; readonly name: st
       {record && <Facts record={record} at={receivedAt} />}
       {record && (
         <ValueView value={record.value}>
-          {isEditable(record) && <ChangeButton onClick={() => edit(record)}>Edit…</ChangeButton>}
+          <ChangeButton refusal={editRefusal(record)} onClick={() => edit(record)}>
+            Edit…
+          </ChangeButton>
         </ValueView>
       )}
       {edited && (

@@ -1,10 +1,10 @@
-import type { Bytes, KeyChange, KeyChangeReply, KeyRecord } from '@lockstep/admin/api';
+import type { Bytes, KeyRecord } from '@lockstep/admin/api';
 import type { VNode } from 'preact';
-import { post } from '../../client/requests.ts';
 import { showToast } from '../../state/toast.ts';
 import { ConfirmDialog } from '../../widgets/confirm-dialog.tsx';
 import { Text } from '../../widgets/text.tsx';
 import { DiffView } from './diff-view.tsx';
+import { useSeenKey } from './seen-key.ts';
 import { NO_VALUE } from './value-at.ts';
 
 export interface Rollback {
@@ -18,10 +18,9 @@ export interface Rollback {
 
 export function RollbackDialog(props: Rollback & { readonly onClose: () => void }): VNode {
   const { protocol, name: key, revision, value, current, onClose } = props;
+  const { seen, write } = useSeenKey(current);
   const rollBack = async (reason: string): Promise<void> => {
-    const ifRevision = current?.modRevision ?? 0;
-    const change: KeyChange = { action: 'rollback', protocol, key, revision, ifRevision, reason };
-    const reply = await post<KeyChangeReply>('key', change);
+    const reply = await write({ action: 'rollback', protocol, key, revision, reason });
     showToast(`Wrote the value of revision ${revision} as revision ${reply.revision}.`);
   };
   return (
@@ -38,7 +37,7 @@ export function RollbackDialog(props: Rollback & { readonly onClose: () => void 
         </span>{' '}
         as a new revision. Watchers are notified, and the history is kept.
       </p>
-      <DiffView before={current?.value ?? NO_VALUE} after={value} />
+      <DiffView before={seen?.value ?? NO_VALUE} after={value} />
     </ConfirmDialog>
   );
 }

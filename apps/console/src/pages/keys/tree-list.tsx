@@ -33,8 +33,8 @@ export function TreeList({ tree, prefix, selected, onSelect }: Props): VNode {
     else void tree.loadMore(key);
   };
   let placeholder = <Empty icon="keys" title={prefix ? 'No key has this prefix' : 'No keys'} />;
-  if (root === undefined || root.isLoading) placeholder = <Loading what="keys" />;
-  else if (root.error) placeholder = <Failure error={root.error} />;
+  if (root?.error) placeholder = <Failure error={root.error} />;
+  else if (root === undefined || root.isLoading) placeholder = <Loading what="keys" />;
   return (
     <RowList
       name="keys"

@@ -32,7 +32,7 @@ export function ValueView({
   const whole = form === 'Hex' ? bytes : form === 'JSON' ? json! : text!;
   const shown = useMemo(() => {
     const start = whole.slice(0, limit);
-    return <Text value={typeof start === 'string' ? start : hexDump(start)} multiline />;
+    return <Text value={typeof start === 'string' ? start : hexDump(start)} verbatim />;
   }, [whole, limit]);
   return (
     <section>

@@ -4,7 +4,7 @@ import { access } from '../../state/access.ts';
 import { useResource } from '../../state/resource.ts';
 import { useStore } from '../../state/store.ts';
 import { Command } from '../../widgets/command.tsx';
-import { Text } from '../../widgets/text.tsx';
+import { Message } from '../../widgets/text.tsx';
 
 /** The member visits every lock for each answer. */
 const EVERY_MS = 30_000;
@@ -21,7 +21,7 @@ export function BridgeHint({ protocols }: { readonly protocols: number }): VNode
       <div class="notice warning">
         <div>
           <p>
-            <Text value={first.text} />.
+            <Message text={first.text} />.
           </p>
           <p>
             <code>lockstep doctor</code> lists {another ? 'more' : 'all'} such names.

@@ -68,7 +68,10 @@ export function Holder({ protocol, holder, receivedAt, children }: Props): VNode
       {lease !== undefined && (
         <p class="muted small">
           Lease or session{' '}
-          <a class="mono" href={linkTo('sessions', { only: protocol, q: lease })}>
+          <a
+            class="mono"
+            href={linkTo('sessions', { only: holder.leaseProtocol ?? protocol, q: lease })}
+          >
             <Text value={lease} />
           </a>
         </p>

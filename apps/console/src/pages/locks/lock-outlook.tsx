@@ -1,4 +1,5 @@
 import type { LockDetail } from '@lockstep/admin/api';
+import { shownName } from '@lockstep/model/internal/names';
 import type { ComponentChildren, VNode } from 'preact';
 import { useNow } from '../../state/clock.ts';
 import { useIsCurrent } from '../../state/live.ts';
@@ -34,7 +35,8 @@ export function LockOutlook({ detail, receivedAt, row }: Props): VNode | null {
     return notice('warning', 'clock', 'Lock delay.', <>No client gets this lock for {left}.</>);
   }
   if (detail.blockedBy !== undefined) {
-    const text = `The waiters wait for ${detail.blockedBy}, which is not part of this lock.`;
+    const key = shownName(detail.blockedBy);
+    const text = `The waiters wait for ${key}, which is not part of this lock.`;
     return notice('warning', 'warning', 'Blocked by other data.', <Text value={text} />);
   }
   if (detail.holders.length === 0) return notice('good', 'unlock', 'Free.', 'No client holds it.');
@@ -51,13 +53,11 @@ export function LockOutlook({ detail, receivedAt, row }: Props): VNode | null {
       Unless the holder renews it, the lock {outcome} in <b>{left}</b>.
     </>
   );
-  if (isRenewalOverdue(detail.holders, row)) {
-    return notice('warning', 'clock', 'The lease is running down.', ending);
+  const ages = detail.holders.flatMap(({ renewedMsAgo }) => renewedMsAgo ?? []);
+  const ago = formatCountdown(Math.min(...ages) + now - receivedAt);
+  const renewal = ages.length === 0 ? 'No renewal is recorded.' : `Last renewed ${ago} ago.`;
+  if (isRenewalOverdue(detail.holders)) {
+    return notice('warning', 'clock', `The lease is running down. ${renewal}`, ending);
   }
-  if (row?.extendedAt === undefined) {
-    return notice('neutral', 'clock', 'No renewal is overdue.', ending);
-  }
-  const ago = formatCountdown(now - row.extendedAt);
-  const text = `The lock will not expire while that continues. Last renewal: ${ago} ago.`;
-  return notice('neutral', 'pulse', 'The lease is being renewed.', text);
+  return notice('neutral', ages.length === 0 ? 'clock' : 'pulse', renewal, ending);
 }

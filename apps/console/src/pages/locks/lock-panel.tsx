@@ -1,4 +1,5 @@
 import type { LockDetail, LockId } from '@lockstep/admin/api';
+import { abbreviated } from '@lockstep/model/internal/names';
 import type { VNode } from 'preact';
 import { useState } from 'preact/hooks';
 import { withQuery } from '../../client/requests.ts';
@@ -17,6 +18,8 @@ import { type Release, ReleaseDialog } from './release-dialog.tsx';
 import { NO_TIMELINE, Timeline } from './timeline.tsx';
 
 const REFRESH_MS = 1000;
+/** A request's head has 16 KiB. An abbreviation is shorter, but finds only a held lock. */
+const PATH_LENGTH_MAX = 8000;
 
 const close = (): void =>
   setParams({ ...NO_TIMELINE, protocol: undefined, name: undefined }, 'push');
@@ -26,7 +29,11 @@ export function LockPanel({ protocol, name }: LockId): VNode {
   // Fixed when the dialog opens, so that it cannot release a later holder.
   const [release, setRelease] = useState<Release>();
   const [releases, setReleases] = useState(0);
-  const path = withQuery('lock', { protocol, name });
+  const whole = withQuery('lock', { protocol, name });
+  const path =
+    whole.length <= PATH_LENGTH_MAX
+      ? whole
+      : withQuery('lock', { protocol, name: abbreviated(name) });
   const refresh = { everyMs: REFRESH_MS, version: releases };
   const { data: detail, error, receivedAt } = useResource<LockDetail>(path, refresh);
   const waiters = [...(detail?.queue ?? []), ...(detail?.unqueued ?? [])];

@@ -1,20 +1,24 @@
 import type { VNode } from 'preact';
 import { useEffect, useLayoutEffect, useState } from 'preact/hooks';
+import { useHolderSearch } from '../../state/holder-search.ts';
 import { live } from '../../state/live.ts';
 import { idOf, type LockOrder, type LockRow } from '../../state/lock-table.ts';
 import { setParams, useRoute } from '../../state/route.ts';
 import { useStore } from '../../state/store.ts';
 import { formatCount } from '../../text/format.ts';
 import { Flag } from '../../widgets/flag.tsx';
-import { Panel } from '../../widgets/panel.tsx';
+import { MissingMembers } from '../../widgets/missing-members.tsx';
+import { Loading } from '../../widgets/placeholder.tsx';
 import { ProtocolFilter } from '../../widgets/protocol-filter.tsx';
 import { RowList } from '../../widgets/row-list.tsx';
 import { SearchBox } from '../../widgets/search-box.tsx';
+import { Message } from '../../widgets/text.tsx';
 import { BridgeHint } from './bridge-hint.tsx';
 import { lockColumns } from './lock-columns.tsx';
 import { LockPanel } from './lock-panel.tsx';
 import { NoLocks } from './no-locks.tsx';
-import { NO_TIMELINE, Timeline } from './timeline.tsx';
+import { PastHolders } from './past-holders.tsx';
+import { NO_TIMELINE } from './timeline.tsx';
 
 /** Unsubscribes from the data that only this page needs. */
 function leave(): void {
@@ -37,6 +41,7 @@ export function LocksPage(): VNode {
   }, [visible, selectedId]);
   useLayoutEffect(() => leave, []);
 
+  const holders = useHolderSearch(q, all);
   const rows = locks.view(order, filter);
   return (
     <div class={selected || past !== undefined ? 'page split has-panel' : 'page split'}>
@@ -74,20 +79,35 @@ export function LocksPage(): VNode {
               class="button"
               title="Past holders of the name in the search box, or of all locks"
               onClick={() =>
-                setParams({ past: q.trim(), protocol: undefined, name: undefined }, 'push')
+                setParams(
+                  { past: q.trim(), before: undefined, protocol: undefined, name: undefined },
+                  'push',
+                )
               }
             >
               Past holders
             </button>
           </div>
         </div>
+        <MissingMembers missing={holders.data?.missing} title="Some clients were not searched" />
+        {holders.error && (
+          <p class="muted small">
+            Holders' hosts and names were not searched: <Message text={holders.error.message} />.
+          </p>
+        )}
         <RowList
           name="locks"
           columns={lockColumns(order)}
           rows={rows}
           selectedId={selectedId}
           filterKey={JSON.stringify([order, filter])}
-          placeholder={<NoLocks includesPlainKeys={all === '1'} />}
+          placeholder={
+            holders.isPending ? (
+              <Loading what="the holders" />
+            ) : (
+              <NoLocks includesPlainKeys={all === '1'} />
+            )
+          }
           onOpen={({ lock }) =>
             setParams({ ...NO_TIMELINE, protocol: lock.protocol, name: lock.name }, 'push')
           }
@@ -95,15 +115,7 @@ export function LocksPage(): VNode {
         />
       </div>
       {selected && <LockPanel key={selectedId} {...selected} />}
-      {!selected && past !== undefined && (
-        <Panel
-          kind="Past holders"
-          name={past || 'All locks'}
-          onClose={() => setParams(NO_TIMELINE, 'push')}
-        >
-          <Timeline name={past || undefined} />
-        </Panel>
-      )}
+      {!selected && past !== undefined && <PastHolders key={past} search={past} />}
     </div>
   );
 }

@@ -1,4 +1,5 @@
 import type { LockDetail, UnlockReply, UnlockRequest } from '@lockstep/admin/api';
+import { shownName } from '@lockstep/model/internal/names';
 import type { VNode } from 'preact';
 import { post } from '../../client/requests.ts';
 import { showToast } from '../../state/toast.ts';
@@ -17,7 +18,7 @@ export function ReleaseDialog(props: Release & { readonly onClose: () => void })
   const { protocol, name, holders, queue } = detail;
   const release = async (reason: string): Promise<void> => {
     await post<UnlockReply>('unlock', { protocol, name, token, reason } satisfies UnlockRequest);
-    showToast(`Released ${name} (token ${token}).`);
+    showToast(`Released ${shownName(name)} (token ${token}).`);
   };
   const owners = holders.filter((holder) => holder.token === token).map(({ owner }) => owner);
   return (
@@ -34,7 +35,7 @@ export function ReleaseDialog(props: Release & { readonly onClose: () => void })
         </dd>
         <dt>Holder</dt>
         <dd class="mono">
-          <Text value={owners.join(', ')} />
+          <Text value={owners.map(shownName).join(', ')} />
         </dd>
         <dt>Token</dt>
         <dd class="mono">{token}</dd>

@@ -1,13 +1,14 @@
 import type { History, Hold, HoldEnd, HolderOrWaiter, TimelineEvent } from '@lockstep/admin/api';
+import { shownName } from '@lockstep/model/internal/names';
 import type { ComponentChildren, VNode } from 'preact';
 import { linkTo } from '../../state/route.ts';
 import { axisOf, extentOf, isLost } from '../../state/timeline.ts';
 import { nameOf } from '../../text/client.ts';
 import { formatDayAndTime, formatTime, plural } from '../../text/format.ts';
-import { holdFacts } from '../../text/lock-event.ts';
+import { holdFacts, VALUE_NOT_KEPT } from '../../text/lock-event.ts';
 import { Badge, type Tone } from '../../widgets/badge.tsx';
 import { ClippedText } from '../../widgets/clipped-text.tsx';
-import { Text } from '../../widgets/text.tsx';
+import { Message, Text } from '../../widgets/text.tsx';
 
 const EVENTS_MAX = 20;
 
@@ -73,7 +74,8 @@ export function TimelineChart({ history, waiters, namesLocks }: Props): VNode {
   );
 
   function holdLane(hold: Hold, index: number): VNode {
-    const { protocol, name, holder, queuedAt, grantedAt, end } = hold;
+    const { protocol, name, queuedAt, grantedAt, end } = hold;
+    const holder = hold.isDigest ? VALUE_NOT_KEPT : hold.holder;
     const tone = isLost(hold) ? 'error' : end ? 'neutral' : 'good';
     return (
       <li key={index}>
@@ -92,7 +94,7 @@ export function TimelineChart({ history, waiters, namesLocks }: Props): VNode {
           {namesLocks && (
             <>
               <a href={linkTo('locks', { protocol, name })}>
-                <Text value={`${protocol} ${name}`} />
+                <Text value={`${protocol} ${shownName(name)}`} />
               </a>
               {' · '}
             </>
@@ -134,12 +136,19 @@ export function TimelineChart({ history, waiters, namesLocks }: Props): VNode {
         {waiters.map(waitLane).reverse()}
         {holds.map(holdLane).reverse()}
       </ol>
+      {holds.some(({ isDigest }) => isDigest) && (
+        <p class="muted small digest-note">
+          The history does not keep a Redis value that may be a secret. To keep the values of your
+          locks, list their prefixes with <code>lockstep option redis-lock-prefixes</code>.
+        </p>
+      )}
       <ol class="moments small" aria-label="Cluster events and gaps">
         {events.map((event, index) => (
           <li key={index}>
             <Badge tone={toneOf(event)}>{event.kind}</Badge>
             <span>
-              <Text value={`${formatTime(event.at)} ${event.member}: ${event.text}`} />
+              {formatTime(event.at)} <Text value={event.member} />:{' '}
+              {event.kind === 'audit' ? <Text value={event.text} /> : <Message text={event.text} />}
             </span>
           </li>
         ))}
@@ -148,7 +157,7 @@ export function TimelineChart({ history, waiters, namesLocks }: Props): VNode {
             <Badge tone="warning">gap</Badge>
             <span>
               {from > 0 ? formatDayAndTime(from) : 'Up'} to {formatDayAndTime(until)}:{' '}
-              <Text value={reason} />
+              <Message text={reason} />
             </span>
           </li>
         ))}

@@ -1,10 +1,11 @@
 import type { History, HolderOrWaiter } from '@lockstep/admin/api';
 import type { VNode } from 'preact';
-import { withQuery } from '../../client/requests.ts';
+import { type Query, withQuery } from '../../client/requests.ts';
 import { useResource } from '../../state/resource.ts';
 import { setParams, useRoute } from '../../state/route.ts';
 import { Flag } from '../../widgets/flag.tsx';
 import { MissingMembers } from '../../widgets/missing-members.tsx';
+import { Pager } from '../../widgets/pager.tsx';
 import { Failure, Loading } from '../../widgets/placeholder.tsx';
 import { TimelineChart } from './timeline-chart.tsx';
 
@@ -30,6 +31,10 @@ function localTime(ms: string | undefined): string {
 const showUntil = (time: string | number): void =>
   setParams({ until: new Date(time).getTime() || undefined, before: undefined }, 'push');
 
+/** A final star stands for any rest of the name. */
+export const namesIn = (pattern: string | undefined): Query =>
+  pattern?.endsWith('*') ? { prefix: pattern.slice(0, -1) } : { name: pattern };
+
 interface Props {
   /** Without these, it shows the holds of all protocols or names. */
   readonly protocol?: string;
@@ -40,14 +45,20 @@ interface Props {
 /** The journal's newest holds, up to a time that the user can choose. */
 export function Timeline({ protocol, name, waiters = [] }: Props): VNode {
   const { until, lost, before } = useRoute().params;
-  const locks = !protocol && name?.endsWith('*') ? { prefix: name.slice(0, -1) } : { name };
+  const locks = protocol ? { name } : namesIn(name);
   const path = withQuery('history', { protocol, ...locks, until, lost, before, limit: HOLDS_MAX });
   const { data: history, error } = useResource<History>(path, { everyMs: REFRESH_MS });
+  const next = history?.next;
   return (
     <section aria-label="Timeline">
       <div class="section-header">
         <h3>Timeline</h3>
-        <Flag param="lost" label="Only losses" title="Holds that their holder did not release" />
+        <Flag
+          param="lost"
+          resets="before"
+          label="Only losses"
+          title="Holds that their holder did not release"
+        />
       </div>
       <div class="timeline-controls">
         <label class="muted small">
@@ -60,23 +71,16 @@ export function Timeline({ protocol, name, waiters = [] }: Props): VNode {
             onBlur={({ currentTarget: input }) =>
               input.value !== input.defaultValue && showUntil(input.value)
             }
-            onKeyDown={({ key, currentTarget }) => key === 'Enter' && currentTarget.blur()}
+            onKeyDown={({ key, currentTarget }) =>
+              key === 'Enter' && showUntil(currentTarget.value)
+            }
           />
         </label>
-        {history?.next !== undefined && (
-          <button
-            type="button"
-            class="button"
-            onClick={() => setParams({ before: history.next }, 'push')}
-          >
-            Earlier
-          </button>
-        )}
-        {(until ?? before) !== undefined && (
-          <button type="button" class="button" onClick={() => showUntil('')}>
-            Now
-          </button>
-        )}
+        <Pager
+          newest="Now"
+          onEarlier={next === undefined ? undefined : () => setParams({ before: next }, 'push')}
+          onNewest={(until ?? before) === undefined ? undefined : () => showUntil('')}
+        />
       </div>
       {error && <Failure error={error} />}
       {!history && !error && <Loading what="the timeline" />}

@@ -1,10 +1,11 @@
 import type { LeaseList } from '@lockstep/admin/api';
+import { searchFor } from '@lockstep/model/internal/names';
 import type { VNode } from 'preact';
 import { useMemo } from 'preact/hooks';
 import { withQuery } from '../../client/requests.ts';
 import { useResource } from '../../state/resource.ts';
 import { useRoute } from '../../state/route.ts';
-import { whoText } from '../../text/client.ts';
+import { whoParts } from '../../text/client.ts';
 import { formatCount } from '../../text/format.ts';
 import { MissingMembers } from '../../widgets/missing-members.tsx';
 import { Empty, Failure, Loading } from '../../widgets/placeholder.tsx';
@@ -19,13 +20,14 @@ const LIMIT = 2000;
 
 export function SessionsPage(): VNode {
   const { q = '', only } = useRoute().params;
-  const search = q.trim().toLowerCase();
+  const search = q.trim();
+  const isFound = searchFor(search);
   const path = withQuery('leases', { protocol: only, limit: search === '' ? LIMIT : undefined });
   const { data, error, receivedAt } = useResource<LeaseList>(path, { everyMs: REFRESH_MS });
   const rows = useMemo(
     (): LeaseRow[] =>
       (data?.leases ?? [])
-        .filter((lease) => `${lease.id} ${whoText(lease)}`.toLowerCase().includes(search))
+        .filter((lease) => isFound([lease.id, ...whoParts(lease)]))
         .map((lease) => ({ id: `${lease.protocol} ${lease.id}`, lease })),
     [data, search],
   );

@@ -1,4 +1,5 @@
 import type { TenantList } from '@lockstep/admin/api';
+import { searchFor } from '@lockstep/model/internal/names';
 import type { VNode } from 'preact';
 import { access } from '../../state/access.ts';
 import { useResource } from '../../state/resource.ts';
@@ -22,13 +23,10 @@ export function TenantsPage(): VNode {
   const isTenant = useStore(access).value?.tenant !== undefined;
   const { data, error } = useResource<TenantList>('tenants', { everyMs: REFRESH_MS });
   const all = data?.tenants ?? [];
-  const search = q.trim().toLowerCase();
+  const search = q.trim();
+  const isFound = searchFor(search);
   const rows = all
-    .filter((one) =>
-      [one.name, ...one.prefixes.map(({ prefix }) => prefix)].some((text) =>
-        text.toLowerCase().includes(search),
-      ),
-    )
+    .filter((one) => isFound([one.name, ...one.prefixes.map(({ prefix }) => prefix)]))
     .sort((a, b) => shareOf(b) - shareOf(a))
     .map((tenant) => ({ id: tenant.name, tenant }));
   const selected = all.find((one) => one.name === name);
