@@ -34,6 +34,7 @@ import {
   withFlushedEnds,
   withOneOwner,
 } from './records.ts';
+import { durationOf } from './wall-times.ts';
 
 const EVENTS_MAX = 100;
 const SEARCH_MS = 2000;
@@ -169,8 +170,7 @@ export async function lockEvents(
     .map((record) => {
       const { kind, token, at, valueUse } = record;
       const grant = grants.get(partyIdOf(record));
-      // A record's own duration is in cluster time, which leaves out the time without a leader.
-      const ms = grant && isEnd(kind) && grant.at <= at ? at - grant.at : record.ms;
+      const ms = grant && isEnd(kind) ? durationOf(record.ms, at - grant.at) : record.ms;
       const event = source.event({
         ...record,
         key,
