@@ -155,7 +155,7 @@ describe('a peer is refused', () => {
   };
   it.each([
     ['no known member with its directory', 2, 'first', true, undefined],
-    ['one with another directory than it is bound to', 2, 'second', true, 'remove it'],
+    ['one with another directory than it is bound to', 2, 'second', true, 'volumes'],
     ['nobody who is not bound yet', 3, 'any', true, undefined],
     ['one that was removed', 9, 'of n9', false, 'was removed'],
     ['no removed one whose vote may still be needed', 9, 'of n9', true, undefined],
