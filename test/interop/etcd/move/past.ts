@@ -119,7 +119,8 @@ export class Past {
   async add(isLearner: boolean): Promise<void> {
     const node = await this.#newNode();
     await this.must('cluster/member/add', { peerURLs: [node.peer], isLearner }, /already exists/);
-    const ID = await this.#idOf(node);
+    // A new voter can be needed for the quorum, and so for the login that a list of members needs.
+    const ID = isLearner && (await this.#idOf(node));
     node.initial = [this.#listOf([...this.nodes, node]), '--initial-cluster-state=existing'];
     this.#start(node);
     this.nodes.push(node);
