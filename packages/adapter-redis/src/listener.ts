@@ -14,7 +14,7 @@ import {
   SocketOutput,
   type StartGate,
 } from '@lockstep/listener';
-import { closeWhenVanished, onDismissal, turnAway } from '@lockstep/listener/internal';
+import { closeWhenVanished, learnTrust, onDismissal, turnAway } from '@lockstep/listener/internal';
 import {
   type Clock,
   type LockstepError,
@@ -250,6 +250,7 @@ function wireOf(socket: Socket, { mode, home }: Pick<Wire, 'mode' | 'home'>, clo
     address: endpoint(socket.remoteAddress, socket.remotePort),
     localAddress: endpoint(socket.localAddress, socket.localPort),
     isTrusted: () => isTrustedSocket(socket),
+    learnTrust: () => learnTrust(socket),
     certificateName: certificateNameOf(socket),
     isAdministrator: isAdministratorSocket(socket),
     origin: () => describeSocket(socket),

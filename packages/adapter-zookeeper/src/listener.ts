@@ -11,7 +11,7 @@ import {
   type SecureAddress,
   SocketOutput,
 } from '@lockstep/listener';
-import { onDismissal } from '@lockstep/listener/internal';
+import { learnTrust, onDismissal } from '@lockstep/listener/internal';
 import type { LockstepError, Scheduler } from '@lockstep/model';
 import { unmappedIp } from '@lockstep/model/internal';
 import { startAdminServers } from './admin/admin-server.ts';
@@ -153,6 +153,7 @@ function wireOf(socket: Socket, clientAuth: ClientAuth): Wire {
     port: socket.remotePort ?? 0,
     isSecure: socket instanceof TLSSocket,
     isTrusted: () => isTrustedSocket(socket),
+    learnTrust: () => learnTrust(socket),
     certificateName,
     certificateAliases,
     commonName: isVerified ? certificateNameOf(socket) : undefined,

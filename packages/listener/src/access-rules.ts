@@ -13,6 +13,8 @@ export interface ClusterAccess {
   readonly requiresCertificates: boolean;
   /** The protocols whose clients must log in. */
   readonly logins: readonly string[];
+  /** Those among `logins` that also admit clients without a password, with fewer rights. */
+  readonly guests?: readonly string[];
   /** The protocols that admit any client, but keep some keys from it. */
   readonly acls: readonly string[];
 }
@@ -73,9 +75,17 @@ export function portRefusal(
   port: PortAccess,
   caller: Caller,
 ): string | undefined {
-  if (cluster.logins.includes(port.protocol)) return undefined;
+  const hasOwnLogin = cluster.logins.includes(port.protocol);
+  if (hasOwnLogin && !cluster.guests?.includes(port.protocol)) return undefined;
   if (caller.hasCertificate || caller.isNamedAdministrator || caller.isOwner) return undefined;
-  if (!port.isNamed && hasLogin(cluster)) {
+  // A member receives all data, whatever its ACLs say.
+  if (!port.isNamed && port.protocol === 'peer' && isSecured(cluster)) {
+    return (
+      'the cluster has a login or ACLs, but the peer port has no certificate and no setting ' +
+      'names it; to admit members of other users there, set --listen-peer'
+    );
+  }
+  if (!port.isNamed && !hasOwnLogin && hasLogin(cluster)) {
     return (
       `another protocol requires a login, but the ${port.name} port has none and no setting ` +
       `names it; to serve any client there, set --listen-${port.name}`

@@ -68,7 +68,9 @@ export function admit(socket: Socket, flag: string, done: (refusal?: string) => 
   }
   decide(socket, port, (refusal) => {
     open.set(socket.on('close', forget), { port, refusal });
-    if (refusal !== undefined) policy!.onRefusal(`Refused ${describeSocket(socket)}: ${refusal}.`);
+    // A socket that was reset, as by a load balancer's check, has no address and asks for nothing.
+    if (refusal !== undefined && socket.remoteAddress !== undefined)
+      policy!.onRefusal(`Refused ${describeSocket(socket)}: ${refusal}.`);
     done(refusal);
   });
 }
@@ -78,19 +80,23 @@ function forget(this: Socket): void {
 }
 
 function decide(socket: Socket, port: PortAccess, done: (refusal?: string) => void): void {
-  const conclude = (): void => {
-    const [cluster, caller] = [assumedAccess(), callerOn(socket)];
-    setTrust(socket, isAdministrator(cluster, caller));
-    done(portRefusal(cluster, port, caller));
+  const judge = (): string | undefined => {
+    const caller = callerOn(socket);
+    setTrust(socket, isAdministrator(assumedAccess(), caller));
+    return portRefusal(clusterAccess(), port, caller);
   };
-  const cluster = assumedAccess();
-  // The look-up takes milliseconds. A port with its own login does not need it.
-  const needsUser =
-    isSecured(cluster) &&
-    !cluster.logins.includes(port.protocol) &&
-    !(cluster.namesAdministrators && port.isNamed);
-  if (needsUser) onceUserIsKnown(socket, conclude);
-  else conclude();
+  // The look-up reads a row for each socket of the machine, so only a refusal is worth the wait.
+  if (judge() === undefined) done();
+  else onceUserIsKnown(socket, () => done(judge()));
+}
+
+/**
+ * `admit` does not find out which user has connected. Await this before you refuse a request for
+ * lack of trust, and then ask `isTrustedSocket` again.
+ */
+export async function learnTrust(socket: Socket): Promise<void> {
+  if (!open.has(socket) || clusterAccess().namesAdministrators) return;
+  if (await isOwnUser(socket)) setTrust(socket, isAdministrator(assumedAccess(), callerOn(socket)));
 }
 
 function onceUserIsKnown(socket: Socket, done: () => void): void {

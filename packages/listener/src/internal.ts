@@ -12,6 +12,7 @@ export {
 export {
   admit,
   enforceAccess,
+  learnTrust,
   mayReadProtocol,
   observeAccess,
   onceTrustIsKnown,

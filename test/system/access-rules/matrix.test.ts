@@ -66,6 +66,7 @@ async function enableEtcdRoles(asRoot: AsRoot): Promise<void> {
 
 const digest = createHash('sha1').update(`ops:${SECRET}`).digest('base64');
 const SET_ACL = 7;
+const RECONFIG = 16;
 const setAcl = clients.zookeeperCall(SET_ACL, () =>
   body.setAcl(`/${KEY}`, [{ perms: 31, scheme: 'digest', id: `ops:${digest}` }]),
 );
@@ -233,6 +234,27 @@ describe.runIf(hasMachines)('a refusal', { timeout: 240_000 }, () => {
     );
     await clients.zookeeper.read!(dialAs(REMOTE, 'zookeeper'));
     await member.printed('set --listen-zookeeper');
+  });
+
+  it('stays when an ACL only restricts the default Redis user, which root can undo', async () => {
+    const { dialAs, asRoot } = await startMember({}, named);
+    const setDefault = (rule: string) =>
+      clients.redisCall(() => ['ACL', 'SETUSER', 'default', rule]);
+    expect(await setDefault('-flushall')(asRoot('redis'))).toBe(SERVED);
+    expect(await clients.redis.read!(dialAs(REMOTE, 'redis'))).toMatch(/^-DENIED /);
+    expect(await clients.redis.read!(dialAs(NOBODY, 'redis'))).toBe(SERVED);
+    expect(await setDefault('+@all')(dialAs(NOBODY, 'redis'))).toMatch(/^-NOPERM /);
+    expect(await setDefault('+@all')(asRoot('redis'))).toBe(SERVED);
+  });
+
+  it("of ZooKeeper's reconfig is for other local users, and not for root", async () => {
+    const way = { ...WAYS['a Redis password'], zooCfg: 'reconfigEnabled=true\nskipACL=yes' };
+    const { dialAs, asRoot } = await startMember(way, named);
+    const joining = Buffer.from('server.9=127.0.0.1:2888:3888:observer;2182');
+    const sent = [Buffer.from([0, 0, 0, joining.length]), joining, Buffer.alloc(16, 0xff)];
+    const reconfig = clients.zookeeperCall(RECONFIG, () => Buffer.concat(sent));
+    expect(await reconfig(dialAs(NOBODY, 'zookeeper'))).toBe('error -102');
+    expect(await reconfig(asRoot('zookeeper'))).toBe(SERVED);
   });
 
   it("also ends the connections that were open before the login, but not root's", async () => {

@@ -62,7 +62,10 @@ export function isServed(
     if (port.protocol === 'redis' && layout.protectedMode && caller.where === 'remote')
       return false;
   }
-  if (port.protocol === 'peer') return caller.where !== 'remote' || layout.namesPorts;
+  if (port.protocol === 'peer') {
+    if (layout.namesPorts || caller.where === 'root') return true;
+    return caller.where === 'local' && !isProtected(protection);
+  }
   // Rule 1 again: a snapshot has every protocol's data.
   if (action !== 'save' || administers(protection, port, caller)) return true;
   return !isProtected(protection) && !protection.adminToken;

@@ -25,14 +25,15 @@ export function clusterAccessOf(
 ): ClusterAccess {
   const auth = state === undefined ? 'unset' : tenantsOf(state).settings.auth;
   const isForAll = auth === 'unset' ? settings['initial-auth'] === 'true' : auth === 'enabled';
-  const [logins, acls]: [string[], string[]] = [[], []];
+  const [logins, guests, acls]: [string[], string[], string[]] = [[], [], []];
   for (const one of adapters) {
     const { name } = one.adapter;
     if (isForAll || one.requiresAuthentication?.(settings, state, zoo)) logins.push(name);
+    if (!isForAll && state !== undefined && one.admitsGuests?.(settings, state)) guests.push(name);
     if (state !== undefined && one.hasAcls?.(state, zoo)) acls.push(name);
   }
   const requiresCertificates = settings['trusted-ca-file'] !== '';
-  return { namesAdministrators, requiresCertificates, logins, acls };
+  return { namesAdministrators, requiresCertificates, logins, guests, acls };
 }
 
 /** The open ports that serve data, but not the admin port, which judges each request. */

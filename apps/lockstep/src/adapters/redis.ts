@@ -6,6 +6,7 @@ import {
   RedisProxy,
   redisAdapter,
 } from '@lockstep/adapter-redis';
+import { hasRedisGuests } from '@lockstep/adapter-redis/internal';
 import type { Secrets } from '@lockstep/listener';
 import { fromByteString, LockstepError, utf8Text } from '@lockstep/model';
 import type { OpenAdapter, Replica, RequestMeter } from '@lockstep/replica';
@@ -36,6 +37,7 @@ export const redis: Registration = {
   ],
   requiresAuthentication: (settings, state) =>
     settings['redis-password'] !== '' || (state !== undefined && !isRedisOpen(state)),
+  admitsGuests: (settings, state) => settings['redis-password'] === '' && hasRedisGuests(state),
   remoteNeeds: (settings) =>
     settings['redis-protected-mode'] === 'yes' ? '--redis-protected-mode no' : undefined,
   followsLeader: (settings) =>

@@ -25,6 +25,8 @@ export interface Registration {
   ports(settings: Settings): Port[];
   /** Whether its clients must authenticate now. Defaults to false. There is no state at first. */
   requiresAuthentication?(settings: Settings, state?: StateView, zoo?: ZooCfg): boolean;
+  /** Whether a client without a password still has some rights, in spite of a login. */
+  admitsGuests?(settings: Settings, state: StateView): boolean;
   /** Whether some of its keys are closed to some of its clients. Defaults to false. */
   hasAcls?(state: StateView, zoo?: ZooCfg): boolean;
   /** The setting that its ports still need to serve other machines without a login. */

@@ -96,37 +96,37 @@ export function guarded(server: EtcdServer, route: Route): Route {
   const admit = gate(server, route);
   const isAllowed = administrationGate(server, route);
   const { identity } = server;
-  const isChecked = (call: Call): boolean =>
+  const isChecked = (request: unknown, call: Call): boolean =>
     identity.enabled ||
     call.connection?.refusal !== undefined ||
-    identity.principalOf(call) !== ANONYMOUS;
+    identity.principalOf(call) !== ANONYMOUS ||
+    !isAllowed(request, call);
   if (route.kind === 'unary') {
     const handler: UnaryHandler<unknown, unknown> = (request, call, done) => {
-      if (isChecked(call)) {
+      if (isChecked(request, call)) {
         const noted: typeof done = (error, response) => {
           if (error?.message === DENIED) noteRefusedWrites(identity.accessOf(call), route, request);
           done(error, response);
         };
         admit(request, call, done, () => route.handler(request, call, noted));
-      } else if (isAllowed(request, call)) route.handler(request, call, done);
-      else done(NOT_AN_ADMINISTRATOR);
+      } else route.handler(request, call, done);
     };
     return { ...route, handler };
   }
   if (route.kind === 'server-stream') {
     const handler: ServerStreamHandler<unknown, unknown> = (request, call) => {
       const refused = (error: RpcError): void => call.end(error);
-      if (isChecked(call)) admit(request, call, refused, () => route.handler(request, call));
-      else if (isAllowed(request, call)) route.handler(request, call);
-      else refused(NOT_AN_ADMINISTRATOR);
+      if (isChecked(request, call))
+        admit(request, call, refused, () => route.handler(request, call));
+      else route.handler(request, call);
     };
     return { ...route, handler };
   }
   const handler: StreamHandler<unknown, unknown> = (call) => {
     const refused = (error: RpcError): void => call.end(error);
-    if (isChecked(call)) admit(undefined, call, refused, holdStream(call, route.handler));
-    else if (isAllowed(undefined, call)) route.handler(call);
-    else refused(NOT_AN_ADMINISTRATOR);
+    if (isChecked(undefined, call))
+      admit(undefined, call, refused, holdStream(call, route.handler));
+    else route.handler(call);
   };
   return { ...route, handler };
 }
@@ -156,8 +156,13 @@ function gate(server: EtcdServer, route: Route): Gate {
       const error = hasRoom ? refusalOf(need, identity.accessOf(call)) : 'TOO_MANY_REQUESTS';
       if (error !== undefined) refused(rpcError(error));
       // Authentication may have been turned off while the token was checked.
-      else if (caller === ANONYMOUS && !isAllowed(request, call)) refused(NOT_AN_ADMINISTRATOR);
-      else admitted();
+      else if (caller !== ANONYMOUS || isAllowed(request, call)) admitted();
+      else {
+        const decide = (): void =>
+          isAllowed(request, call) ? admitted() : refused(NOT_AN_ADMINISTRATOR);
+        if (call.connection?.learnTrust === undefined) decide();
+        else void call.connection.learnTrust().then(decide);
+      }
     });
   };
 }

@@ -1,6 +1,6 @@
 import type { Socket } from 'node:net';
 import { certificateNameOf, isAdministratorSocket } from '@lockstep/listener';
-import { httpBytesOf, mayReadProtocol } from '@lockstep/listener/internal';
+import { httpBytesOf, learnTrust, mayReadProtocol } from '@lockstep/listener/internal';
 import { unmappedIp } from '@lockstep/model/internal';
 import type { EtcdServer } from '../local/server.ts';
 import type { ClientConnection } from '../wire/connection.ts';
@@ -21,6 +21,7 @@ export function register(server: EtcdServer, socket: Socket): ClientConnection {
   connection.certificateName = certificateName;
   connection.isAdministrator = isAdministratorSocket(socket);
   connection.mayReadProtocol = (protocol) => mayReadProtocol(socket, protocol);
+  connection.learnTrust = () => learnTrust(socket);
   if (connection.isAdministrator) server.identity.gate.exempt(connection.client);
   connections.set(socket, connection);
   socket.once('close', () => connection.hungUp());

@@ -130,6 +130,10 @@ export function isRedisOpen(reader: StateReader): boolean {
   return usersOf(reader).accessOf(ANONYMOUS) === undefined;
 }
 
+/** Whether the `default` user is restricted, but needs no password. */
+export const hasRedisGuests = (reader: StateReader): boolean =>
+  usersOf(reader).isOpen && !isRedisOpen(reader);
+
 /** Returns ANONYMOUS for a user that does not exist. */
 export function principalOf(reader: StateReader, name: ByteString): Principal {
   if (name === DEFAULT_NAME) return DEFAULT_PRINCIPAL;

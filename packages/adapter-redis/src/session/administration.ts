@@ -8,7 +8,7 @@ import { type ClientIdentity, hasFlag } from '../state/command.ts';
 import type { Request } from '../wire/codec.ts';
 import { type ErrorReply, error } from '../wire/reply.ts';
 
-const REFUSED = error(`NOPERM ${ADMINISTRATION_REFUSED}`);
+export const NOT_AN_ADMINISTRATOR: ErrorReply = error(`NOPERM ${ADMINISTRATION_REFUSED}`);
 
 /** Refuses a command that changes the whole cluster to a client that may not administer it. */
 export function administrationRefusal(
@@ -19,7 +19,7 @@ export function administrationRefusal(
   if (spec.wraps === undefined && spec.administers !== true) return undefined;
   const { featureLevel } = session.server.replica.state;
   if (!isAdministrative(spec, request.argv(), featureLevel)) return undefined;
-  return isAdministrator(session) ? undefined : REFUSED;
+  return isAdministrator(session) ? undefined : NOT_AN_ADMINISTRATOR;
 }
 
 /** A script's calls are known only at apply, so the entry says if the client may administer. */

@@ -22,7 +22,7 @@ import {
   WRONG_PASSWORD,
 } from '../wire/errors.ts';
 import { error, isQueued, NULL_ARRAY, type Reply, replyBytes } from '../wire/reply.ts';
-import { mayRunScript, withAdminRight } from './administration.ts';
+import { mayRunScript, NOT_AN_ADMINISTRATOR, withAdminRight } from './administration.ts';
 import { admit, EXEC_ABORT, isErrorReply, onlyReads, RUNS_IN_MULTI, reject } from './admission.ts';
 import { type Authentication, recordDeniedLogin } from './authentication.ts';
 import { Call, type CallOwner, LoggedCall, NO_COMMAND, ReadBatch, ReadCall } from './call.ts';
@@ -211,6 +211,7 @@ export class Dispatcher implements CallOwner, ReadQueueOwner, WaitOwner {
       return false;
     }
     if (isErrorReply(spec)) {
+      if (spec === NOT_AN_ADMINISTRATOR && this.#preconditions.awaitsTrust()) return false;
       this.#answer(NO_COMMAND, this.#preconditions.failure ?? reject(session, request, spec), size);
       return true;
     }

@@ -46,14 +46,17 @@ export function reconfigure(session: Caller, request: ReconfigRequest, pending: 
     end(ErrorCode.ReconfigDisabled);
     return;
   }
-  readIndex(replica, {
-    reached: () => {
-      const changes = changesOf(session, request);
-      if (typeof changes === 'number') end(changes);
-      else applyInOrder(session, changes, pending);
-    },
-    failed: (error) => pending.failed(error),
-  });
+  const start = (): void =>
+    readIndex(replica, {
+      reached: () => {
+        const changes = changesOf(session, request);
+        if (typeof changes === 'number') end(changes);
+        else applyInOrder(session, changes, pending);
+      },
+      failed: (error) => pending.failed(error),
+    });
+  if (session.wire.learnTrust === undefined) start();
+  else void session.wire.learnTrust().then(start);
 }
 
 /** The changes to make, or an error code. The checks run in ZooKeeper's order. */

@@ -6,6 +6,7 @@ import {
   type ClusterAccess,
   isAdminDataOpen,
   isAdministrator,
+  type PortAccess,
   portRefusal,
 } from '@lockstep/listener/internal';
 import {
@@ -53,16 +54,24 @@ export function refusedClients(read: ServeSettings, hasToken: boolean): string[]
     const lower = (line: string): string => line[0]!.toLowerCase() + line.slice(1);
     return [...certain, ...possible.map((line) => `${condition}: ${lower(line)}`)];
   };
+  const ports = portAccessOf(given);
+  const peer = ports.filter(({ protocol }) => protocol === 'peer');
+  const clients = ports.filter((port) => !peer.includes(port));
   return [
-    ...under(IF_LOGIN, (cluster) => onDataPorts(given, cluster)),
+    ...under(IF_LOGIN, (cluster) => onDataPorts(given, clients, cluster)),
+    ...under(IF_ACLS, (cluster) => onDataPorts(given, peer, cluster)),
     ...under(IF_ACLS, (cluster) => fromAdministration(given, cluster)),
     ...fourLetterWords(given),
   ];
 }
 
-function onDataPorts(given: AccessSettings, cluster: ClusterAccess): string[] {
+function onDataPorts(
+  given: AccessSettings,
+  asked: readonly PortAccess[],
+  cluster: ClusterAccess,
+): string[] {
   const ports = [...portsOf(given.settings), portOf(given.settings, 'peer')];
-  return portAccessOf(given).flatMap((access) => {
+  return asked.flatMap((access) => {
     const { listen, requiresCertificate } = ports.find(({ name }) => name === access.name)!;
     if (requiresCertificate) return [];
     const local = portRefusal(cluster, access, LOCAL);

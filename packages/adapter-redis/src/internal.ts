@@ -1,0 +1,3 @@
+// For Lockstep's own packages. These names can change in any release.
+
+export { hasRedisGuests } from './acl/user-table.ts';
