@@ -80,6 +80,14 @@ const DEFAULT_TIMEOUTS = { electionMs: 1000, requestTimeoutMs: 7000 };
 
 const each = (prefix: string, ...names: string[]): string[] => names.map((name) => prefix + name);
 
+const killedPipeline = (isStrict: boolean): Draws =>
+  callers(() => ({
+    ...DEFAULT_TIMEOUTS,
+    isStrict,
+    programs: ['killedPrefix'],
+    kinds: ['freeze the others'],
+  }));
+
 const TABLE = {
   mixed: {
     weight: 40,
@@ -452,16 +460,8 @@ const TABLE = {
       'connection ends after a lost command',
     ],
   },
-  'strict-pipeline': {
-    weight: 2,
-    ...callers(() => ({
-      ...DEFAULT_TIMEOUTS,
-      isStrict: true,
-      programs: ['killedPrefix'],
-      kinds: ['freeze the others'],
-    })),
-    reaches: ['pipelines killed'],
-  },
+  'killed-pipeline': { weight: 2, ...killedPipeline(false), reaches: ['pipelines killed'] },
+  'strict-pipeline': { weight: 2, ...killedPipeline(true), reaches: ['pipelines killed'] },
   'repeated-pipeline': {
     weight: 1,
     ...callers((stream) => ({

@@ -623,7 +623,7 @@ export const LATE_REQUESTS: readonly Mutant[] = [
   {
     name: 'followed-taker-undone',
     title: 'a command that takes a lock is undone, and the ones after it are applied',
-    scenario: 'open-pipeline',
+    scenario: 'killed-pipeline',
     killedBy: ['PipelinePrefix'],
     edits: [
       { file: `packages/model/src/late/rules.ts`, find: ' && !signs.wouldLeaveHole', replace: '' },
