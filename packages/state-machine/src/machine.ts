@@ -295,7 +295,8 @@ class Machine extends StoreReader implements StateMachine {
     invariant(entry !== undefined, 'next without an entry');
     this.commandBytes = 0;
     if (this.#expireNext()) return true;
-    if (entry.newer !== undefined) this.#overtaking ??= new Overtaking(entry.newer, meta.revision);
+    if (entry.newer !== undefined)
+      this.#overtaking ??= new Overtaking(entry.newer, meta.revision, entry.runs);
     while (this.#run < entry.runs.length) {
       const run = entry.runs[this.#run]!;
       if (this.#command === -1) this.#admit(run);
@@ -543,7 +544,7 @@ class Machine extends StoreReader implements StateMachine {
     if (revision !== 0 || events.length > 0) {
       const { time, wall } = this.store.meta;
       const applied = { revision, time, wall, origin, sequence, events, args, session };
-      if (!tx.readOnly) this.#overtaking?.committed(this.#run, tx, applied);
+      if (!tx.readOnly) this.#overtaking?.committed(this.#run, this.#command - 1, tx, applied);
       this.#sink!.transaction(applied);
       if (revision !== 0) this.#versions.committed(applied, annotation?.author);
     }

@@ -1,4 +1,4 @@
-import { type LogEntry, type MemberId, probe, type Revision } from '@lockstep/model';
+import { type LogEntry, type MemberId, probe, type Revision, type Run } from '@lockstep/model';
 import { judgedState, undoes } from '@lockstep/model/internal';
 import type {
   AppliedTransaction,
@@ -29,12 +29,17 @@ export class Overtaking {
   /** The leader cannot list this entry's own changes. These have them, with their origins. */
   readonly #values = new Map<number, MemberId>();
   readonly #holds = new Map<number, MemberId>();
+  /** The last late command, by its run and its place in that run. */
+  readonly #last: { readonly run: number; readonly at: number };
   #judge: LateJudge | undefined;
 
   constructor(
     { revision, keys, counts, runs, pipelines }: NonNullable<LogEntry['newer']>,
     afterExpiry: Revision,
+    all: readonly Run[],
   ) {
+    const last = counts.findLastIndex((count) => count !== 'not-late');
+    this.#last = { run: last, at: (all[last]?.commands.length ?? 0) - 1 };
     const lists = new Map<number, ReadonlyMap<number, number>>();
     this.#runs = runs;
     this.#pipelines = pipelines;
@@ -104,10 +109,12 @@ export class Overtaking {
     return this.#judge?.replaced;
   }
 
-  /** A command of that run has written. Every member must report the same ones. */
-  committed(run: number, state: StateReader, applied: AppliedTransaction): void {
+  /** That command of that run has written. Every member must report the same ones. */
+  committed(run: number, at: number, state: StateReader, applied: AppliedTransaction): void {
     const hasDeparted = this.#runs?.[run]?.hasDeparted;
-    if (hasDeparted === undefined) return;
+    // Only late commands read the changes, and noting those of a large MULTI delays renewals.
+    const isRead = run < this.#last.run || (run === this.#last.run && at < this.#last.at);
+    if (hasDeparted === undefined || !isRead) return;
     // From level 8, a caller that waits may be a doubted one's retry at the same member.
     const origin = this.#pipelines && !this.#listed[run] ? SEVERAL : applied.origin;
     const add = (changes: Map<number, MemberId>, hash: number): void =>
