@@ -226,7 +226,10 @@ describe('a member on this machine', () => {
     await redis.call('EVAL', 'redis.log(redis.LOG_WARNING, ARGV[1])', 0, text);
     redis.close();
     const admin = ['--admin', `127.0.0.1:${member.ports.admin}`];
-    expect(lockstep('locks', ...admin).stdout.split(shown)).toHaveLength(3);
+    // A name is shown so that `--escaped` reads it back.
+    const name = 'a\\x1b[2J\\xc2\\x9b\\xe2\\x80\\xae\\x0d\\x0a00:00:00.000 error forged';
+    const table = lockstep('locks', ...admin).stdout;
+    expect([name, shown].map((one) => table.split(one).length - 1)).toEqual([1, 1]);
     const json = lockstep('locks', '--json', ...admin).stdout;
     expect(json).toContain(shown);
     expect(JSON.parse(json).locks[0].name).toBe(text);
