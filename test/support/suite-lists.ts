@@ -24,6 +24,7 @@ export const COSTLY: readonly string[] = [
     'chaos/slow-links',
     'interop/advice',
     'interop/bridge/matrix/matrix',
+    'interop/clients/commands',
     'interop/console/console',
     'interop/console/incident',
     'interop/console/names',
