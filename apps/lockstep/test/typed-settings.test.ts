@@ -43,6 +43,14 @@ describe('a file that a failed template has left', () => {
     expect(refusalOf(() => zooCfg(text))).toContain('it has no settings');
   });
 
+  it('is refused if it is an environment file with a blank LOCKSTEP_INITIAL_CLUSTER', () => {
+    const config = file('a.yaml', 'initial-cluster: n1=a:2380,n2=b:2380,n3=c:2380\n');
+    for (const flags of [{}, { config }]) {
+      const read = () => readServeSettings(flags, { LOCKSTEP_INITIAL_CLUSTER: '' });
+      expect(refusalOf(read)).toContain('LOCKSTEP_INITIAL_CLUSTER');
+    }
+  });
+
   it("may have a blank key that a flag sets, or that etcd's sample leaves blank", () => {
     const config = file('a.yaml', 'name: n1\ndata-dir:\n');
     expect(readServeSettings({ config, 'data-dir': '/d' }, {}).settings['data-dir']).toBe('/d');

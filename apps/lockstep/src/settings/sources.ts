@@ -68,18 +68,24 @@ export function readServeSettings(
     Object.keys({ ...given, ...file?.values }).some((name) => ETCD_NAMES.includes(name));
   // etcd's sample file leaves these keys blank.
   if (file && !usesEtcdSettings) refuseBlanks(file, origins);
+  const variable = variableOf('initial-cluster');
+  if (origins.get('initial-cluster') === variable && settings['initial-cluster'] === '')
+    throw blank(variable);
   if (isEtcdFile) warnings.push(...describeOverrides(path, origins));
   const sources = { zoo, zooPath, configPath: path, fileDataDirectories, usesEtcdSettings };
   return { settings, origins, ...sources, warnings };
 }
 
 /** A template with an unset variable would start an empty cluster of one beside the real one. */
+function blank(origin: string): LockstepError {
+  const why = 'check what wrote it, or remove it to use the default';
+  return new LockstepError('INVALID_OPTION', origin, 'an empty value', why);
+}
+
 function refuseBlanks({ blanks }: ConfigFile, origins: ReadonlyMap<string, string>): void {
   for (const name of ['data-dir', 'initial-cluster']) {
     const origin = blanks.get(name);
-    if (origin === undefined || (origins.get(name) ?? origin) !== origin) continue;
-    const why = 'check what wrote the file, or remove the line to use the default';
-    throw new LockstepError('INVALID_OPTION', origin, 'an empty value', why);
+    if (origin !== undefined && (origins.get(name) ?? origin) === origin) throw blank(origin);
   }
 }
 
