@@ -1,5 +1,6 @@
 // Without a flag, `lockstep lock` and `lockstep elect` exclude the libraries and the last release.
 import { spawn } from 'node:child_process';
+import { randomUUID } from 'node:crypto';
 import { once } from 'node:events';
 import { type Client, connect } from '@lockstep/client';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
@@ -57,8 +58,9 @@ function start(words: string[], variables = both, main = MAIN) {
 }
 
 /** Prints its token, and holds until its input ends. */
+const PRINT_TOKEN = ['sh', '-c', 'echo $LOCKSTEP_TOKEN; cat'];
 const hold = (verb: string, name: string, variables = both, main = MAIN, ttl = '60s') =>
-  start([verb, '--ttl', ttl, name, 'sh', '-c', 'echo $LOCKSTEP_TOKEN; cat'], variables, main);
+  start([verb, '--ttl', ttl, name, ...PRINT_TOKEN], variables, main);
 
 async function someoneWaits(name: string) {
   const waits = async (protocol: string) => {
@@ -143,6 +145,43 @@ describe.runIf(process.platform === 'linux')('lockstep lock with both locks', ()
     expect(doctor.stdout).not.toContain('one-holder');
     expect(await start(['unlock', '--token', `${token}`, 'one-holder']).exit).toBe(0);
     expect(await run.exit).toBe(76);
+  });
+
+  it.each([
+    ['lock', () => ['--force']],
+    ['lock', () => ['--force', '--protocol', 'redis']],
+    ['elect --value é', (token: number) => ['--token', `${token}`]],
+  ])('is freed by one `unlock` after `%s` was killed (%#)', async (words, how) => {
+    const name = randomUUID();
+    const run = start([...words.split(' '), '--ttl', '1h', name, ...PRINT_TOKEN]);
+    const token = await run.token();
+    run.child.kill('SIGKILL');
+    expect(await start(['unlock', ...how(token), name]).exit).toBe(0);
+    expect([await redis.call('EXISTS', name), await client.leader(name)]).toEqual([0, null]);
+  });
+
+  it("keeps its Redis lock when `unlock` frees the library's hold that it waits for", async () => {
+    await client.lock('behind', { ttl: 120_000 });
+    const run = hold('lock', 'behind');
+    await someoneWaits('behind');
+    const owner = await redis.call('GET', 'behind');
+    expect(await start(['unlock', '--force', 'behind']).exit).toBe(0);
+    await run.token();
+    expect(await redis.call('GET', 'behind')).toBe(owner);
+  });
+
+  it('refuses a name with data below it, for which the etcd lock would wait for ever', async () => {
+    await client.put('deploy/version', '5');
+    const run = start(['lock', '--wait', '5s', 'deploy', 'true']);
+    expect([await run.exit, await redis.call('EXISTS', 'deploy')]).toEqual([1, 0]);
+    expect(run.stderr).toMatch(/'deploy\/version'.*--redis 127/);
+  });
+
+  it('waits for a holder that came over a bridge from another name', async () => {
+    const bridge = start(['bridge', 'add', 'far', '--redis', 'near']);
+    expect(await bridge.exit, bridge.stderr).toBe(0);
+    expect(await redis.call('SET', 'near', 'other', 'NX', 'PX', 120_000)).toBe('OK');
+    expect(await start(['lock', '--wait', '300ms', 'far', 'true']).exit).toBe(75);
   });
 
   it('gives the Redis lock back when --wait runs out, and takes a free lock in no time', async () => {

@@ -7,7 +7,7 @@ export {
   readAnnotation,
 } from './annotation.ts';
 export { bisect } from './bisect.ts';
-export { WITH_ETCD_LOCK } from './both-locks.ts';
+export { markOfEtcdHolder, WITH_ETCD_LOCK } from './both-locks.ts';
 export { setBounded } from './bounded-map.ts';
 export { asBuffer, BufferView } from './buffer-view.ts';
 export { costlyInvariants } from './costly-invariants.ts';

@@ -1,5 +1,5 @@
-import type { ByteString } from '@lockstep/model';
-import { SINCE, WITH_ETCD_LOCK } from '@lockstep/model/internal';
+import { type ByteString, fromByteString } from '@lockstep/model';
+import { markOfEtcdHolder, SINCE, WITH_ETCD_LOCK } from '@lockstep/model/internal';
 import { caughtUp } from '@lockstep/replica';
 import { levelHold } from '@lockstep/state-machine';
 import type { Lock, UnlockReply } from '../api.ts';
@@ -15,6 +15,11 @@ import { holderOrWaiterOf, type LockSource } from './lock-source.ts';
 
 const REASON_LENGTH_MAX = 2000;
 const TOKENS_SHOWN = 20;
+
+interface Place {
+  readonly source: LockSource;
+  readonly key: ByteString;
+}
 
 const conflict = (message: string): ApiError =>
   new ApiError(409, message, 'check the holder with `lockstep locks`');
@@ -36,10 +41,11 @@ export async function unlock(monitor: LockMonitor, call: ApiCall): Promise<Unloc
   }
   const { tenant } = call;
   const name = await wholeName(monitor, call, given);
-  const visible = sources
+  const visible = monitor.sources
     .map((source) => ({ source, key: monitor.keyFor(tenant, source, name) }))
     .filter(({ source, key }) => monitor.shows(tenant, source, key));
-  const { source, key, lock } = findHeld(visible, name, token, clusterMs);
+  const asked = visible.filter(({ source }) => sources.includes(source));
+  const { source, key, lock } = findHeld(asked, name, token, clusterMs);
   if (tenant !== undefined) {
     if (!monitor.shows(tenant, source, key, 'write')) throw mayNotChange(tenant, 'this lock');
     if (lock.closed) throw mayNotChange(tenant, 'a lock-delay', 'wait, or ask an administrator');
@@ -56,6 +62,9 @@ export async function unlock(monitor: LockMonitor, call: ApiCall): Promise<Unloc
     throw conflict(`lock '${name}' is held with token ${shown}, not ${token}`);
   }
   const tokens = token === undefined ? [...held] : [token];
+  const pair = pairIn(visible, clusterMs);
+  const isHalf = pair.some((one) => one.protocol === source.protocol && tokens.includes(one.token));
+  const half = isHalf ? pair.find((one) => one.protocol !== source.protocol) : undefined;
   const audit = (action: string): void => {
     const subject = `${source.protocol} ${name} (token ${tokens.join(', ')})`;
     call.audit({ action, subject, reason: reason || undefined });
@@ -81,9 +90,30 @@ export async function unlock(monitor: LockMonitor, call: ApiCall): Promise<Unloc
   if (outcome.result === 0)
     throw conflict(`lock '${name}' is no longer held with token ${tokens[0]}`);
   audit('release lock');
+  if (half !== undefined) {
+    // A holder that is alive may have released it by now.
+    await unlock(monitor, { ...call, body: { name, reason, ...half } }).catch((error) => {
+      if (!(error instanceof ApiError && [404, 409].includes(error.status))) throw error;
+    });
+  }
   const other = token === lock.token ? undefined : holders.find((one) => one.token === token);
   const released = other === undefined ? lock : { ...lock, holder: other.owner, token: token! };
   return { released, revision: outcome.revision };
+}
+
+/** The two locks of one `lockstep lock`, or none. A dead holder would leave the other one held. */
+function pairIn(
+  places: readonly Place[],
+  clusterMs: number,
+): { protocol: string; token: number }[] {
+  const [redis, etcd] = ['redis', 'etcd'].map((protocol) => {
+    const place = places.find(({ source }) => source.protocol === protocol);
+    const [holder] = place?.source.inspector.holders(place.key, clusterMs) ?? [];
+    return holder && { ...holder, protocol };
+  });
+  if (redis === undefined || etcd === undefined) return [];
+  if (!redis.owner.endsWith(markOfEtcdHolder(fromByteString(etcd.identifier ?? '')))) return [];
+  return [redis, etcd].map(({ protocol, token }) => ({ protocol, token: token! }));
 }
 
 function parseRequest(monitor: LockMonitor, body: ApiCall['body']) {
@@ -104,11 +134,11 @@ function parseRequest(monitor: LockMonitor, body: ApiCall['body']) {
 }
 
 function findHeld(
-  candidates: readonly { source: LockSource; key: ByteString }[],
+  candidates: readonly Place[],
   name: string,
   token: number | undefined,
   clusterMs: number,
-): { source: LockSource; key: ByteString; lock: Lock } {
+): Place & { lock: Lock } {
   const find = (withPlainKeys: boolean) =>
     candidates.flatMap(({ source, key }) => {
       const lock = source.lock(key, clusterMs, withPlainKeys);

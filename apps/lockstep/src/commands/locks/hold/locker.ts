@@ -8,7 +8,8 @@
 import { randomUUID } from 'node:crypto';
 import { hostname } from 'node:os';
 import { type Client, type HoldOptions, UnreachableError } from '@lockstep/client';
-import { WITH_ETCD_LOCK } from '@lockstep/model/internal';
+import { markOfEtcdHolder } from '@lockstep/model/internal';
+import { shownName, spellingOf } from '@lockstep/model/internal/names';
 import { monotonicMs } from '../../../client/deadline.ts';
 import { connectWith } from '../../../client/etcd-client.ts';
 import { holdInEtcd, reportFailedReleases } from './etcd-hold.ts';
@@ -30,6 +31,8 @@ export interface OwnedHold extends Held {
   readonly owner: string;
 }
 
+const THIS_PROCESS = `${hostname()}:${process.pid}`;
+
 export class Locker {
   readonly #claim: Claim;
   readonly #redis: RedisPort | undefined;
@@ -46,17 +49,17 @@ export class Locker {
     const client = await (etcd && connectWith(etcd).catch((error) => explain(error, redis)));
     if (redis === undefined) return new Locker(claim, undefined, client);
     // Nested commands inherit the name, so that `doctor` takes them for one worker.
-    process.env.LOCKSTEP_WORKER ||= `${hostname()}:${process.pid}`;
+    process.env.LOCKSTEP_WORKER ||= THIS_PROCESS;
     return new Locker(claim, { ...redis, clientName: process.env.LOCKSTEP_WORKER }, client);
   }
 
   /** Throws `WaitOver` if the name is not free in time. */
   async take(signal: AbortSignal): Promise<OwnedHold> {
-    const { name, waitMs } = this.#claim;
+    const { name, waitMs, value = THIS_PROCESS } = this.#claim;
     const endMs = monotonicMs() + (waitMs || Number.POSITIVE_INFINITY);
-    const mark = this.#redis && this.#etcd ? WITH_ETCD_LOCK : '';
+    const mark = this.#redis && this.#etcd ? markOfEtcdHolder(Buffer.from(value)) : '';
     do {
-      const owner = `${hostname()}:${process.pid}:${randomUUID()}${mark}`;
+      const owner = `${THIS_PROCESS}:${randomUUID()}${mark}`;
       const held = await this.#attempt(owner, endMs, signal);
       if (held !== undefined) return { ...held, owner };
       signal.throwIfAborted();
@@ -83,6 +86,7 @@ export class Locker {
       // etcd then shows our Redis hold as its leader.
       const ahead = await this.#etcd.leader(name, { signal: waiting });
       const isBridged = ahead?.token === first.token && ahead.value.startsWith('redis');
+      if (ahead && !isBridged && value === undefined) await refuseData(this.#etcd, name, waiting);
       if (!isBridged) held = together(first, await this.#takeInEtcd(endMs, waiting));
       else if (value === undefined) held = first;
       if (!isBridged || held !== undefined) return held;
@@ -99,9 +103,22 @@ export class Locker {
     const { name, ttlMs, value } = this.#claim;
     const client = this.#etcd!;
     const take = (options: HoldOptions) =>
-      value === undefined ? client.lock(name, options) : client.campaign(name, value, options);
+      value === undefined
+        ? client.lock(name, { ...options, owner: THIS_PROCESS })
+        : client.campaign(name, value, options);
     return holdInEtcd(take, ttlMs, endMs, signal);
   }
+}
+
+/** A contender's key is named after a lease, a time or a bridge's ticket. */
+const CONTENDER = /\/(bridge-|-)?[\da-f]+(-\d+)?$/;
+
+/** etcd's lock waits for any older key below its name, and data never leaves the queue. */
+async function refuseData(client: Client, name: string, signal: AbortSignal): Promise<void> {
+  const data = (await client.list(`${name}/`, { signal })).find(({ key }) => !CONTENDER.test(key));
+  if (data === undefined) return;
+  const key = shownName(spellingOf(data.key));
+  throw new Error(`it would wait for the key '${key}', which lies below the lock's name`);
 }
 
 function together(first: Held, second: Held | undefined): Held | undefined {
