@@ -11,7 +11,7 @@ const root = temporaryDirectory(afterAll, 'lockstep-test-');
 /** `DIR` in zoo.cfg stands for the directory of the files. */
 function read(files: Record<string, string | Buffer>, flags = {}, environment = {}) {
   const directory = mkdtempSync(join(root, 'conf-'));
-  for (const [name, content] of Object.entries({ 'zoo.cfg': '', ...files })) {
+  for (const [name, content] of Object.entries({ 'zoo.cfg': 'tickTime=2000', ...files })) {
     const text = name === 'zoo.cfg' ? String(content).replaceAll('DIR', directory) : content;
     writeFileSync(join(directory, name), text);
   }

@@ -164,7 +164,7 @@ test('a reply that is late reaches a client that does not ping meanwhile', () =>
   const submit = world.replica.submit.bind(world.replica);
   world.replica.submit = (command, waiter) => {
     world.time.setTimer(3500, () => submit(command, waiter));
-    return 0;
+    return 1;
   };
   holder.send(OpCode.SetData, body.setData('/', 'x'));
   world.time.advance(3500);
