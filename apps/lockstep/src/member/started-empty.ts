@@ -12,7 +12,7 @@ export function newDirectoryId(): string {
   return `${time.slice(0, 8)}-${time.slice(8)}-7${randomUUID().slice(15)}`;
 }
 
-/** 0 for a directory of a release up to 0.10.0. */
+/** 0 for an id of another version, which has no time. */
 const createdMs = (id: string): number =>
   id[14] === '7' ? Number.parseInt(id.slice(0, 8) + id.slice(9, 13), 16) : 0;
 
@@ -53,7 +53,7 @@ export function startedEmptyAlarm({ later }: TwoClusters, keeper: string): Alarm
     `knows no earlier lock or key. The data directory of ${keeper} has the earlier cluster.`;
   const remedy =
     `Do not replace ${keeper}. Stop the empty members, mount their volumes, and start them. ` +
-    `If those are lost, run \`lockstep recover\` on ${keeper} ` +
+    `If those are lost, run \`lockstep recover --data-dir DIR\` on ${keeper} ` +
     '(docs/operations/recovery.md).';
   const command = 'lockstep status';
   return { id: 'started-empty', level: 'error', member: keeper, reason, remedy, command };

@@ -31,7 +31,7 @@ const CERTIFIED: Caller = { ...REMOTE, hasCertificate: true };
 
 const OTHER_MACHINES = 'Clients on other machines';
 const OTHER_USERS = "Local users other than root and the member's user";
-const IF_LOGIN = 'Once a protocol has a login, as after `etcdctl auth enable`';
+const IF_LOGIN = "Once a protocol has a login, such as etcd's authentication";
 const IF_ACLS = 'Once a protocol has a login or a znode has an ACL';
 
 /**
