@@ -17,6 +17,7 @@ import { Comparisons } from './comparisons.ts';
 import type { Directory } from './directory.ts';
 import { damaged, NodeError, wrapped } from './errors.ts';
 import { Intake } from './intake.ts';
+import { LastCommit } from './last-commit.ts';
 import type { Settings, StateMachine } from './options.ts';
 import { ownRefusal, Peers } from './peers.ts';
 import { Proposals, type SentBatch } from './proposals.ts';
@@ -55,6 +56,7 @@ export class Loop implements NetworkHandler {
   /** Why the loop has stopped. */
   error: NodeError | undefined;
   readonly #intake: Intake;
+  readonly #lastCommit = new LastCommit();
   readonly #peers: Peers;
   readonly #sender = new SnapshotSender(this);
   readonly #receiver = new SnapshotReceiver(this);
@@ -169,6 +171,7 @@ export class Loop implements NetworkHandler {
     this.#peers.flush(this.#lost);
     if (ready !== undefined) {
       const { append } = ready;
+      this.#lastCommit.note(ready);
       if (append !== undefined) this.log.append(append, () => this.#stored(append));
       for (const to of ready.snapshotsNeeded) this.#sender.begin(to);
       applier.add(ready.committed);
@@ -363,6 +366,7 @@ export class Loop implements NetworkHandler {
         Promise.allSettled([this.snapshots.idle, this.#receiver.close()]),
         sleep(this.settings.timeoutMs, undefined, timer),
       ]).finally(() => timer.abort());
+      if (this.error?.code === 'CLOSED') this.#lastCommit.writeTo(this.log);
       await this.directory.close();
     })();
     return this.#closed;

@@ -7,6 +7,7 @@ import {
   rmSync,
   writeFileSync,
 } from 'node:fs';
+import { setImmediate } from 'node:timers/promises';
 import { crc32, gunzipSync } from 'node:zlib';
 import { describe, expect, it } from 'vitest';
 import { openNode } from '../src/index.ts';
@@ -60,6 +61,21 @@ describe("a node's directory", { timeout: 120_000 }, () => {
     }
     await cluster.open(1);
     expect(cluster.lists[1]).toEqual(commands);
+  });
+
+  it('opens with every acknowledged command after a close in the middle of writes', async () => {
+    const cluster = await Cluster.start(1);
+    for (let round = 0; round < 10; round++) {
+      const node = cluster.nodes[1];
+      const first = node.propose(`first ${round}`);
+      await setImmediate();
+      node.propose(`second ${round}`).catch(() => {});
+      await first;
+      await node.close();
+      await cluster.open(1);
+      expect(cluster.lists[1]).toContain(`first ${round}`);
+      await cluster.read(1);
+    }
   });
 
   it('is refused by another member or cluster, a second process and a bad restore', async () => {
