@@ -1,5 +1,5 @@
 import { etcdExtension, startEtcdServer } from '@lockstep/adapter-etcd';
-import { createLocalReplica, LocalImage } from '@lockstep/replica';
+import { createLocalReplica, LocalCheckpoint } from '@lockstep/replica';
 import { createStateMachine, encodeHello } from '@lockstep/state-machine';
 import {
   nodeClock as clock,
@@ -12,7 +12,7 @@ import type { EtcdTarget } from './etcd-targets.ts';
 /** Our etcd server over a member without a log, in this process. */
 export async function startLocalServer(): Promise<EtcdTarget> {
   const address = `127.0.0.1:${await freePort()}`;
-  const image = new LocalImage();
+  const image = new LocalCheckpoint();
   const stateMachine = createStateMachine({
     extensions: [etcdExtension],
     image,

@@ -18,7 +18,7 @@ import {
   ZOOKEEPER_KEYSPACE,
   zookeeperExtension,
 } from '../../packages/adapter-zookeeper/src/index.ts';
-import { createLocalReplica, LocalImage } from '../../packages/replica/src/index.ts';
+import { createLocalReplica, LocalCheckpoint } from '../../packages/replica/src/index.ts';
 import {
   type CommandOutcome,
   createStateMachine,
@@ -67,7 +67,7 @@ export type BridgedMember = Awaited<ReturnType<typeof bridgedMember>>;
 
 /** The lock `job` is bridged at its default places, or at `key` in Redis. */
 export async function bridgedMember(level: number, key = 'job', create = createStateMachine) {
-  const [clock, image] = [new ManualClock(), new LocalImage()];
+  const [clock, image] = [new ManualClock(), new LocalCheckpoint()];
   const members = [{ id: 1, name: 'n1', etcdId: 1n, peerAddress: '127.0.0.1:2380' }];
   const bootstrap = { clusterId: 1n, members, options: {}, electionTimeoutMs: 1_000_000_000 };
   const stateMachine = create({ extensions: EXTENSIONS, image, bootstrap });

@@ -1,3 +1,3 @@
-import { costlyInvariants } from '@lockstep/model/internal';
+import { costlyInvariants } from '@lockstep/model';
 
 costlyInvariants.areOn = true;

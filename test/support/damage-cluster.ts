@@ -1,9 +1,9 @@
 import { cpSync, mkdirSync } from 'node:fs';
 import { join } from 'node:path';
 import {
+  type CheckpointDirectory,
+  type CheckpointStore,
   type FileError,
-  type ImageDirectory,
-  type ImageStore,
   type Network,
   type Random,
   toByteString,
@@ -13,7 +13,7 @@ import { type MemberReplica, openReplica, type Tuning } from '@lockstep/replica'
 import { createStateMachine, encodeHello, FEATURE_LEVEL } from '@lockstep/state-machine';
 import {
   DataDirectory,
-  LevelImageDirectory,
+  LevelCheckpointDirectory,
   type LogState,
   NodeFileSystem,
   openWal,
@@ -39,7 +39,7 @@ const WAL_SIZES = {
 /** How one run looks at, or into, what a member does. */
 export interface Hooks {
   readonly wrapNetwork?: (network: Network) => Network;
-  readonly wrapImages?: (images: ImageDirectory) => ImageDirectory;
+  readonly wrapImages?: (images: CheckpointDirectory) => CheckpointDirectory;
 }
 
 /** One member on real files, in this process. */
@@ -62,7 +62,7 @@ export class DamageCluster {
   readonly members = new Map<number, DamageMember>();
   readonly #random: Random;
   readonly #tuning: Partial<Tuning>;
-  readonly #stores = new Set<ImageStore>();
+  readonly #stores = new Set<CheckpointStore>();
 
   constructor(root: string, random: Random, tuning: Partial<Tuning>) {
     this.root = root;
@@ -98,7 +98,7 @@ export class DamageCluster {
     };
     this.members.set(id, member);
     const images = this.#watch(
-      new LevelImageDirectory(join(path, 'images'), { writeBufferBytes: 64 * 1024 }),
+      new LevelCheckpointDirectory(join(path, 'images'), { writeBufferBytes: 64 * 1024 }),
     );
     const network = this.hub.join(id, incarnation);
     const openLog = openWal(files, {
@@ -187,7 +187,7 @@ export class DamageCluster {
   }
 
   /** Remembers every open image, so that each is closed whatever became of its member. */
-  #watch(images: ImageDirectory): ImageDirectory {
+  #watch(images: CheckpointDirectory): CheckpointDirectory {
     return {
       open: (name, create, done) =>
         images.open(name, create, (error, store) => {

@@ -1,7 +1,7 @@
 import { mkdirSync, mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import type { ImageChange, ImageDirectory, Network, Random } from '@lockstep/model';
+import type { CheckpointChange, CheckpointDirectory, Network, Random } from '@lockstep/model';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { seededRandom } from '../../packages/replica/test/test-world.ts';
 import { DamageCluster, type DamageMember, has, IDS, write } from '../support/damage-cluster.ts';
@@ -271,7 +271,7 @@ class SnapshotHit {
     return network;
   };
 
-  #flipped(changes: readonly ImageChange[]): ImageChange[] {
+  #flipped(changes: readonly CheckpointChange[]): CheckpointChange[] {
     const records = changes.filter(({ value }) => value !== undefined && value.length > 0);
     const hit = records[this.#random.u32() % records.length]!;
     const value = Uint8Array.from(hit.value!);
@@ -281,7 +281,7 @@ class SnapshotHit {
     return changes.map((change) => (change === hit ? { ...change, value } : change));
   }
 
-  readonly wrapImages = (images: ImageDirectory): ImageDirectory => ({
+  readonly wrapImages = (images: CheckpointDirectory): CheckpointDirectory => ({
     open: (name, create, done) =>
       images.open(name, create, (error, store) => {
         if (error === undefined && create) {

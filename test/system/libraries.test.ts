@@ -100,7 +100,7 @@ describe.runIf(isLong)('the engine packages, installed together', () => {
       (name) => `if (Object.keys(await import('${name}')).length > 0) console.log('${name}');`,
     );
     // One has only types, and the other is imported for its effect.
-    const empty = ['@lockstep/admin/api', '@lockstep/replica/internal/optimizer'];
+    const empty = ['@lockstep/admin/api', '@lockstep/replica/optimizer'];
     const exporting = entryPoints.filter((name) => !empty.includes(name));
     expect(await compileAndRun(project, lines.join('\n'))).toBe(`${exporting.join('\n')}\n`);
   });

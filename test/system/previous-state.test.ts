@@ -32,7 +32,7 @@ let nowMs = 0;
 
 /** A member as it is while the cluster still has one of an older release: at its level. */
 function open(build: Build, { version, featureLevel }: Release) {
-  const image = new build.replica.LocalImage();
+  const image = { set() {} };
   const bootstrap = {
     clusterId: 1n,
     members: [{ id: 1, name: 'n1', etcdId: 1n, peerAddress: '127.0.0.1:2380' }],
@@ -43,7 +43,7 @@ function open(build: Build, { version, featureLevel }: Release) {
   const machine = build.stateMachine.createStateMachine({ extensions, image, bootstrap });
   const hello = helloOf(build, version, featureLevel, 1);
   const scheduler = { post() {} };
-  const ports = { clock, scheduler, image, hello, incarnation: 1 };
+  const ports = { clock, scheduler, hello, incarnation: 1 };
   const member = build.replica.createLocalReplica({ stateMachine: machine, ...ports });
   if (featureLevel > 1) apply(member, build.stateMachine.encodeRaiseFeatureLevel(featureLevel));
   expect(member.state.featureLevel ?? 1).toBe(featureLevel);

@@ -1,5 +1,5 @@
 // The entry point of the bundle.
-import '@lockstep/replica/internal/optimizer';
+import '@lockstep/replica/optimizer';
 import { LockstepError, printable } from '@lockstep/model';
 import { createProgram } from './cli/program.ts';
 import { limitStalls } from './cli/stalls.ts';

@@ -9,7 +9,7 @@ import {
   readingsOf,
   searchFor,
   shownName,
-} from '@lockstep/model/internal/names';
+} from '@lockstep/model/names';
 import { keyBytes, keyText } from '@lockstep/replica';
 import { FEATURE_LEVEL } from '@lockstep/state-machine';
 import { expect, it, onTestFinished, vi } from 'vitest';

@@ -1,6 +1,6 @@
 // One in-process member with all four protocols and an admin port. Time passes only on request.
 import { ClusterMonitor, LockHistory, LockMonitor, Metrics, startAdmin } from '@lockstep/admin';
-import { Journal, memoryFiles } from '@lockstep/journal/internal';
+import { Journal, memoryFiles } from '@lockstep/journal';
 import { onTestFinished } from 'vitest';
 import { bridgedMember } from '../../../test/support/bridged-member.ts';
 import { adminContents } from '../src/adapters/admin.ts';

@@ -1,7 +1,12 @@
 import type { ServerOptions } from 'node:http';
 import type { Socket } from 'node:net';
-import { bind, type Credentials, createHttpServer, type StartGate } from '@lockstep/listener';
-import { limitClients } from '@lockstep/listener/internal';
+import {
+  bind,
+  type Credentials,
+  createHttpServer,
+  limitClients,
+  type StartGate,
+} from '@lockstep/listener';
 import { clientsOf, type OpenAdapter, type RequestMeter } from '@lockstep/replica';
 import { Access, type AccessOptions } from './session/access.ts';
 import { ConsulApi, type ConsulApiOptions } from './session/api.ts';

@@ -1,7 +1,11 @@
 export { etcdAdapter } from './adapter.ts';
 export { BoltFormatError, BoltReader } from './backup/bolt-reader.ts';
-export { type EtcdContents, etcdContents, importCommands } from './backup/etcd-import.ts';
-export * from './deprecated.ts';
+export {
+  type EtcdContents,
+  etcdContents,
+  importCommands,
+  isWrittenByEtcd,
+} from './backup/etcd-import.ts';
 export { type EtcdServerHandle, type EtcdServerOptions, startEtcdServer } from './listener.ts';
 export { parseTokenOption } from './local/auth/token-option.ts';
 export { AutoCompaction, type AutoCompactionOptions } from './local/auto-compaction.ts';
@@ -13,8 +17,16 @@ export {
   EtcdServer,
   type EtcdServerSettings,
 } from './local/server.ts';
-export { encodeMemberCompact, writeCompact } from './procedures/compact.ts';
+export {
+  type EtcdData,
+  moveCommands,
+  readEtcdData,
+} from './migration/etcd-data.ts';
+export type { EtcdMember } from './migration/members.ts';
+export { isWalFile } from './migration/wal.ts';
+export { encodeAutoCompact, encodeMemberCompact, writeCompact } from './procedures/compact.ts';
 export { writeLeaseGrant, writeLeaseRevoke } from './procedures/lease.ts';
+export { sharePasswordHashes } from './procedures/move.ts';
 export { ProcedureId } from './procedures/outcome.ts';
 export { etcdExtension } from './procedures/procedures.ts';
 export { routes } from './services/routes.ts';
@@ -29,6 +41,7 @@ export {
   valueBytes,
   valueLeaseId,
 } from './state/keyspace.ts';
+export { sharedLeaseIn } from './state/locks/recognize.ts';
 export { writeDelete, writePut, writeTxn } from './state/operation.ts';
 export { autoCompactionPeriod, autoCompactionRevisions } from './state/options.ts';
 export * as etcdApi from './wire/api.ts';

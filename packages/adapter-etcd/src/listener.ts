@@ -1,7 +1,12 @@
 import type { Server as HttpServer } from 'node:http';
 import type { Socket } from 'node:net';
-import { type Credentials, type Listener, listenAll, type StartGate } from '@lockstep/listener';
-import { onDismissal } from '@lockstep/listener/internal';
+import {
+  type Credentials,
+  type Listener,
+  listenAll,
+  onDismissal,
+  type StartGate,
+} from '@lockstep/listener';
 import type { LockstepError } from '@lockstep/model';
 import type { ClientCounts, Replica } from '@lockstep/replica';
 import { isOnlyGreeting } from './http2/greeting.ts';

@@ -1,4 +1,4 @@
-import { SINCE } from '@lockstep/model/internal';
+import { SINCE } from '@lockstep/model';
 import { type BindOutcome, encodeBind, encodeRaiseFeatureLevel } from '@lockstep/state-machine';
 import { afterEach, describe, expect, it } from 'vitest';
 import { ETCD } from '../src/state/keyspace.ts';

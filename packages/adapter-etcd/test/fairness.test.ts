@@ -1,6 +1,5 @@
 import { type ClientHttp2Session, connect } from 'node:http2';
-import { runWhole } from '@lockstep/model';
-import { countWork, WORK } from '@lockstep/model/internal';
+import { countWork, runWhole, WORK } from '@lockstep/model';
 import type { Client } from '@lockstep/replica';
 import { afterAll, afterEach, beforeAll, describe, expect, it, vi } from 'vitest';
 import { nodeScheduler } from '../../../apps/lockstep/src/member/node-ports.ts';

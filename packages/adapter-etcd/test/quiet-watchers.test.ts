@@ -1,7 +1,6 @@
 // History gives way to writes, and a watcher notices that only if it has missed a change.
 
-import { BinaryWriter, writeCommandHead } from '@lockstep/model';
-import { SINCE } from '@lockstep/model/internal';
+import { BinaryWriter, SINCE, writeCommandHead } from '@lockstep/model';
 import { LocalCheckpoint } from '@lockstep/replica';
 import {
   createStateMachine,

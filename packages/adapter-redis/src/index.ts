@@ -1,7 +1,6 @@
-export { hasRedisUsers, isRedisOpen } from './acl/user-table.ts';
+export { hasRedisGuests, hasRedisUsers, isRedisOpen } from './acl/user-table.ts';
 export { listRedisLocks, redisAdapter } from './adapter.ts';
 export { commandTable } from './commands/command-table.ts';
-export * from './deprecated.ts';
 export { type RedisServerHandle, type RedisServerOptions, startRedisServer } from './listener.ts';
 export * from './migration/index.ts';
 export { encodeEndConnection, encodeTransaction, encodeWords } from './procedures/encoding.ts';

@@ -3,18 +3,21 @@ import {
   type Audit,
   type Credentials,
   certificateNameOf,
+  closeWhenVanished,
   describeSocket,
   type IsProtected,
   isAdministratorSocket,
   isTrustedSocket,
   type Listener,
+  learnTrust,
   listenAll,
+  onDismissal,
   type Secrets,
   type SecureAddress,
   SocketOutput,
   type StartGate,
+  turnAway,
 } from '@lockstep/listener';
-import { closeWhenVanished, learnTrust, onDismissal, turnAway } from '@lockstep/listener/internal';
 import {
   type Clock,
   type LockstepError,
@@ -22,9 +25,9 @@ import {
   type Scheduler,
   type Timer,
   toByteString,
+  unmappedIp,
   utf8Bytes,
 } from '@lockstep/model';
-import { unmappedIp } from '@lockstep/model/internal';
 import type {
   ClientCounts,
   LockJournal,

@@ -1,4 +1,4 @@
-import { SINCE } from '@lockstep/model/internal';
+import { SINCE } from '@lockstep/model';
 import { expect, it, onTestFinished } from 'vitest';
 import { keepAlive } from '../src/state/idle-timeout.ts';
 import { openServer } from './open-server.ts';

@@ -1,5 +1,5 @@
 import { fromByteString } from '@lockstep/model';
-import { LocalImage } from '@lockstep/replica';
+import { LocalCheckpoint } from '@lockstep/replica';
 import { createStateMachine, encodeSetOption } from '@lockstep/state-machine';
 import { afterEach, expect, it } from 'vitest';
 import { redisExtension } from '../src/index.ts';
@@ -28,7 +28,11 @@ async function close(): Promise<void> {
 /** Also raises the feature level. */
 async function reload(): Promise<void> {
   const { image, replica } = server;
-  const options = { extensions: [redisExtension], image: new LocalImage(), bootstrap: BOOTSTRAP };
+  const options = {
+    extensions: [redisExtension],
+    image: new LocalCheckpoint(),
+    bootstrap: BOOTSTRAP,
+  };
   const machine = createStateMachine(options);
   for (const { key, value } of image.records()) machine.load(fromByteString(key), value);
   machine.loaded();

@@ -1,9 +1,13 @@
 // How large requests are received, and how they reach the log.
 import { promisify } from 'node:util';
 import { BinaryWriter, fromByteString } from '@lockstep/model';
-import { LocalImage, submitted } from '@lockstep/replica';
-import { createStateMachine, encodeSetMemoryLimit } from '@lockstep/state-machine';
-import { COMMAND_PARTS, encodePart } from '@lockstep/state-machine/internal';
+import { LocalCheckpoint, submitted } from '@lockstep/replica';
+import {
+  COMMAND_PARTS,
+  createStateMachine,
+  encodePart,
+  encodeSetMemoryLimit,
+} from '@lockstep/state-machine';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { encodeWords, RedisServer, redisExtension, startRedisServer } from '../src/index.ts';
 import { LargeCommands } from '../src/session/large-commands.ts';
@@ -89,7 +93,11 @@ describe('the parts in the state', () => {
     for (const part of [first!, second!]) await submitted(server.replica, part);
     expect(await client.call('EXISTS', 'k')).toBe(':0\r\n');
     expect(server.replica.state.revision).toBe(revision);
-    const options = { extensions: [redisExtension], image: new LocalImage(), bootstrap: BOOTSTRAP };
+    const options = {
+      extensions: [redisExtension],
+      image: new LocalCheckpoint(),
+      bootstrap: BOOTSTRAP,
+    };
     const machine = createStateMachine(options);
     for (const { key, value } of server.image.records()) machine.load(fromByteString(key), value);
     machine.loaded();

@@ -1,4 +1,4 @@
-import { createLocalReplica, LocalImage, type LocalReplica } from '@lockstep/replica';
+import { createLocalReplica, LocalCheckpoint, type LocalReplica } from '@lockstep/replica';
 import {
   type Bootstrap,
   createStateMachine,
@@ -36,7 +36,7 @@ export interface OpenServer {
   readonly port: number;
   readonly replica: LocalReplica;
   readonly clock: ManualClock;
-  readonly image: LocalImage;
+  readonly image: LocalCheckpoint;
   readonly handle: RedisServerHandle;
   readonly forwarder: RedisProxy | undefined;
   close(): Promise<void>;
@@ -50,7 +50,7 @@ export function openServer(
   softwareLevel = featureLevel,
   changes: Partial<Bootstrap> = {},
 ): Promise<OpenServer> {
-  const image = new LocalImage();
+  const image = new LocalCheckpoint();
   const clock = sharedClock ?? new ManualClock();
   const extensions = [redisExtension];
   const stateMachine =

@@ -1,8 +1,7 @@
 // KEYS and SCAN with a pattern that has a fixed beginning.
 
-import { fromByteString } from '@lockstep/model';
-import { takeWork } from '@lockstep/model/internal';
-import { LocalImage, submitted } from '@lockstep/replica';
+import { fromByteString, takeWork } from '@lockstep/model';
+import { LocalCheckpoint, submitted } from '@lockstep/replica';
 import {
   createStateMachine,
   encodeSetOption,
@@ -120,7 +119,11 @@ async function loopsMax(server: OpenServer, client: RawClient, pattern: string):
 
 async function reloaded({ image }: OpenServer): Promise<RawClient> {
   const extensions = [redisExtension];
-  const machine = createStateMachine({ extensions, image: new LocalImage(), bootstrap: BOOTSTRAP });
+  const machine = createStateMachine({
+    extensions,
+    image: new LocalCheckpoint(),
+    bootstrap: BOOTSTRAP,
+  });
   for (const { key, value } of image.records()) machine.load(fromByteString(key), value);
   machine.loaded();
   const server = await openServer({}, machine);

@@ -1,5 +1,5 @@
 import { fromByteString } from '@lockstep/model';
-import { LocalImage } from '@lockstep/replica';
+import { LocalCheckpoint } from '@lockstep/replica';
 import { createStateMachine } from '@lockstep/state-machine';
 import { describe, expect, it } from 'vitest';
 import { redisExtension } from '../src/index.ts';
@@ -76,7 +76,7 @@ describe('a member reloaded from its image', () => {
     for (const words of questions) before.push(await client.call(...words));
     const reloaded = createStateMachine({
       extensions: [redisExtension],
-      image: new LocalImage(),
+      image: new LocalCheckpoint(),
       bootstrap: BOOTSTRAP,
     });
     for (const { key, value } of server.image.records()) reloaded.load(fromByteString(key), value);

@@ -1,7 +1,6 @@
 export { zookeeperAdapter } from './adapter.ts';
 export { FOUR_LETTER_WORDS } from './admin/four-letter.ts';
 export { ZookeeperServer } from './core.ts';
-export * from './deprecated.ts';
 export {
   startZookeeperServer,
   type ZookeeperServerCounts,
@@ -11,8 +10,10 @@ export type { AuthenticationOptions } from './local/authentication.ts';
 export { Distribution } from './local/distribution.ts';
 export { listZookeeperLocks, type RecipeRow } from './local/locks/inspector.ts';
 export { ReplicationMeasures } from './local/replication-measures.ts';
+export type { SaslExchange, SaslStep } from './local/sasl.ts';
 export {
   type ClientAuth,
+  DEFAULT_WORDS,
   type HostPort,
   resolveSettings,
   type ZookeeperServerOptions,
@@ -33,7 +34,13 @@ export { ZOOKEEPER_PROTOCOL, type ZookeeperEvent } from './state/events.ts';
 export { formatZxid } from './state/imported-node.ts';
 export type { OperationResult, TreeOperation } from './state/operations.ts';
 export { enforceQuota } from './state/quotas.ts';
-export { NodeMode, nodeCount, type TreeValue, ZOOKEEPER_KEYSPACE } from './state/tree.ts';
+export {
+  childrenIndex,
+  NodeMode,
+  nodeCount,
+  type TreeValue,
+  ZOOKEEPER_KEYSPACE,
+} from './state/tree.ts';
 export { ErrorCode } from './wire/errors.ts';
 export { FrameAssembler } from './wire/frame-assembler.ts';
 export { FrameWriter, JuteReader } from './wire/jute.ts';

@@ -7,13 +7,14 @@ import {
   isTrustedSocket,
   type Listener,
   type ListenOptions,
+  learnTrust,
   listenAll,
+  onDismissal,
   type SecureAddress,
   SocketOutput,
 } from '@lockstep/listener';
-import { learnTrust, onDismissal } from '@lockstep/listener/internal';
 import type { LockstepError, Scheduler } from '@lockstep/model';
-import { unmappedIp } from '@lockstep/model/internal';
+import { unmappedIp } from '@lockstep/model';
 import { startAdminServers } from './admin/admin-server.ts';
 import { ZookeeperServer } from './core.ts';
 import { type ClientAuth, resolveSettings, type ZookeeperServerOptions } from './local/settings.ts';

@@ -1,5 +1,4 @@
-import { LeaseKind, LockstepError, runWhole } from '@lockstep/model';
-import { countWork, WORK } from '@lockstep/model/internal';
+import { countWork, LeaseKind, LockstepError, runWhole, WORK } from '@lockstep/model';
 import type { CommandWaiter } from '@lockstep/replica';
 import { beforeEach, expect, test, vi } from 'vitest';
 import { zookeeperAdapter } from '../src/index.ts';

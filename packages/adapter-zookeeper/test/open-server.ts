@@ -1,4 +1,4 @@
-import { createLocalReplica, LocalImage, type LocalReplica } from '@lockstep/replica';
+import { createLocalReplica, LocalCheckpoint, type LocalReplica } from '@lockstep/replica';
 import { createStateMachine } from '@lockstep/state-machine';
 import {
   startZookeeperServer,
@@ -21,7 +21,7 @@ export function openServer(
   options: Partial<ZookeeperServerOptions> = {},
   heldLevel?: number,
 ): Promise<OpenServer> {
-  const image = new LocalImage();
+  const image = new LocalCheckpoint();
   const extensions = [zookeeperExtension];
   const stateMachine = createStateMachine({ extensions, image, bootstrap: BOOTSTRAP });
   const replica = createLocalReplica({

@@ -1,5 +1,5 @@
 import { fromByteString, LeaseKind } from '@lockstep/model';
-import { LocalImage } from '@lockstep/replica';
+import { LocalCheckpoint } from '@lockstep/replica';
 import {
   createStateMachine,
   encodeRaiseFeatureLevel,
@@ -52,7 +52,7 @@ test.each([1, 2, 3, 4, 5])(
     const { machine, image } = world;
     const loaded = createStateMachine({
       extensions: [zookeeperExtension],
-      image: new LocalImage(),
+      image: new LocalCheckpoint(),
       bootstrap: BOOTSTRAP,
     });
     for (const { key, value } of image.records()) loaded.load(fromByteString(key), value);

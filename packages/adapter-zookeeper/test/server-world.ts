@@ -1,5 +1,5 @@
 import type { Random } from '@lockstep/model';
-import { createLocalReplica, LocalImage, type LocalReplica } from '@lockstep/replica';
+import { createLocalReplica, LocalCheckpoint, type LocalReplica } from '@lockstep/replica';
 import { createStateMachine, type StateMachine } from '@lockstep/state-machine';
 import { VirtualTime } from '../../replica/test/virtual-time.ts';
 import { ZookeeperServer } from '../src/core.ts';
@@ -44,7 +44,7 @@ class CountingRandom implements Random {
 /** A server over a local replica in virtual time, with clients on memory wires. */
 export class ServerWorld implements Host {
   readonly time = new VirtualTime();
-  readonly image = new LocalImage();
+  readonly image = new LocalCheckpoint();
   readonly machine: StateMachine;
   readonly replica: LocalReplica;
   readonly server: Server;

@@ -4,7 +4,6 @@ import type { BackupView } from './backup/api.ts';
 
 export type * from './backup/api.ts';
 export type * from './changes/api.ts';
-export type * from './deprecated.ts';
 export type * from './history/api.ts';
 export type * from './tenants/api.ts';
 

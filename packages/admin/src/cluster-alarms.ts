@@ -1,6 +1,6 @@
 // Alarms that every member derives from the replicated state and its view of the others.
 
-import { formatBytes } from '@lockstep/model/internal';
+import { formatBytes } from '@lockstep/model';
 import type { ReplicaStatus } from '@lockstep/replica';
 import { hasStarted, QUOTA_OPTION, type StateView } from '@lockstep/state-machine';
 import type { Alarm, MemberView } from './api.ts';

@@ -1,7 +1,7 @@
 import { statfs } from 'node:fs/promises';
 import { setTimeout as delay } from 'node:timers/promises';
-import { limitRefusals } from '@lockstep/listener/internal';
-import { lateOutcomes } from '@lockstep/model/internal';
+import { limitRefusals } from '@lockstep/listener';
+import { lateOutcomes } from '@lockstep/model';
 import { Gauge, type Metric } from 'prom-client';
 import { backupMetrics } from './backup/monitoring.ts';
 import type { ClusterMonitor } from './cluster-monitor.ts';

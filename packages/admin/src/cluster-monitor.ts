@@ -1,5 +1,5 @@
 import type { Clock, MemberId, Timer } from '@lockstep/model';
-import { every } from '@lockstep/model/internal';
+import { every } from '@lockstep/model';
 import {
   backgroundSink,
   memberName,

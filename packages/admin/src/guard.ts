@@ -8,10 +8,10 @@ import {
   describeSocket,
   isAdministratorSocket,
   isFromForeignPage,
+  isLoopbackSocket,
   isTrustedSocket,
   isTrustRestricted,
 } from '@lockstep/listener';
-import { isLoopbackSocket } from '@lockstep/listener/internal';
 import type { StateReader } from '@lockstep/state-machine';
 import { credentialOfCertificate, tenantsOf } from '@lockstep/tenants';
 import { type AdminToken, bearerOf } from './admin-token.ts';

@@ -1,6 +1,6 @@
 import type { IncomingMessage } from 'node:http';
-import { holdBody } from '@lockstep/listener/internal';
-import { countWork, WORK } from '@lockstep/model/internal';
+import { holdBody } from '@lockstep/listener';
+import { countWork, WORK } from '@lockstep/model';
 import { inFlow } from './clients/admin-client.ts';
 import { isTrusted, REMOTE_WRITE, tenantOfRequest, untrusted } from './guard.ts';
 

@@ -1,6 +1,12 @@
 import type { IncomingMessage, ServerResponse } from 'node:http';
-import { bind, createHttpServer, type Secrets } from '@lockstep/listener';
-import { holdRequest, limitBodyStall, observeAccess } from '@lockstep/listener/internal';
+import {
+  bind,
+  createHttpServer,
+  holdRequest,
+  limitBodyStall,
+  observeAccess,
+  type Secrets,
+} from '@lockstep/listener';
 import type { Sliced } from '@lockstep/model';
 import { type Replica, readIndex } from '@lockstep/replica';
 import type { LockRow } from '@lockstep/state-machine';

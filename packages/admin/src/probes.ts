@@ -1,6 +1,11 @@
 import type { ServerResponse } from 'node:http';
-import { bind, type Credentials, createHttpServer, type Secrets } from '@lockstep/listener';
-import { onceTrustIsKnown } from '@lockstep/listener/internal';
+import {
+  bind,
+  type Credentials,
+  createHttpServer,
+  onceTrustIsKnown,
+  type Secrets,
+} from '@lockstep/listener';
 import { LeaseKind } from '@lockstep/model';
 import { memberName, type Replica, readIndex } from '@lockstep/replica';
 import { AdminToken } from './admin-token.ts';

@@ -1,4 +1,4 @@
-import { settled } from '@lockstep/listener/internal';
+import { settled } from '@lockstep/listener';
 import type { Sliced } from '@lockstep/model';
 import { runFor } from './clients/admin-client.ts';
 import { type ApiCall, ApiError } from './route.ts';

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import type { TimelineEvent } from '../src/api.ts';
-import { mergeLeaderEvents } from '../src/internal.ts';
+import { mergeLeaderEvents } from '../src/index.ts';
 
 const report = (member: string, at: number, term = 2): TimelineEvent => ({
   kind: 'leader',

@@ -1,6 +1,6 @@
 import { performance } from 'node:perf_hooks';
 import { setImmediate as nextIteration } from 'node:timers/promises';
-import { paced } from '@lockstep/listener/internal';
+import { paced } from '@lockstep/listener';
 import { runWhole, type Sliced } from '@lockstep/model';
 import { Digests, KEY_FILE } from './digests.ts';
 import { memoryFiles } from './files.ts';

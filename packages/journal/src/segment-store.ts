@@ -1,7 +1,7 @@
 // The finished segments: finding them at the start, reading them, and keeping them within bounds.
 
 import { crc32 } from 'node:zlib';
-import { paced } from '@lockstep/listener/internal';
+import { paced } from '@lockstep/listener';
 import type { JournalFiles } from './files.ts';
 import { joined } from './gaps.ts';
 import {

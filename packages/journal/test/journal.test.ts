@@ -13,7 +13,7 @@ import {
   Kind,
   memoryFiles,
   Topic,
-} from '../src/internal.ts';
+} from '../src/index.ts';
 
 const MIB = 2 ** 20;
 const DAY = 86_400_000;

@@ -1,15 +1,42 @@
 export { AcceptFirst } from './accept-first.ts';
+export {
+  type Caller,
+  type ClusterAccess,
+  hasLogin,
+  isAdminDataOpen,
+  isAdministrator,
+  isSecured,
+  type PortAccess,
+  portRefusal,
+} from './access-rules.ts';
+export {
+  admit,
+  enforceAccess,
+  learnTrust,
+  mayReadProtocol,
+  observeAccess,
+  onceTrustIsKnown,
+} from './admission.ts';
 export { type AdministrativeAct, type Audit, protocolCaller } from './audit.ts';
 export { BACKLOG_LIMITS, Backlogs, type Consumer } from './backlogs.ts';
 export { commonNameOf, distinguishedNameOf } from './certificate-name.ts';
 export { allows, clientUsageFault, namesAnyHost, namesHost } from './chain.ts';
-export { keepFilesFree } from './client-files.ts';
+export { clientPlaces, keepFilesFree, limitClients, whenFilesRunShort } from './client-files.ts';
 export { type CredentialOptions, Credentials } from './credentials.ts';
-export * from './deprecated.ts';
 export { certificateFields, type Element as DerElement, elementsOf } from './der.ts';
+export { dismissCrowd, onDismissal } from './dismissals.ts';
 export { endSocket } from './end-socket.ts';
+export { observeTakenAddresses } from './further-addresses.ts';
 export { FOREIGN_ORIGIN, HttpRules, UNKNOWN_HOST } from './http-rules.ts';
-export { createHttpServer } from './http-server.ts';
+export { createHttpServer, HTTP_HEADERS_MAX } from './http-server.ts';
+export { closeWhenVanished } from './keep-alive.ts';
+export {
+  clientOn,
+  countRefusal,
+  type LimitName,
+  limitRefusals,
+  observeLimitRefusals,
+} from './limit-refusals.ts';
 export {
   bind,
   endpointOf,
@@ -20,13 +47,21 @@ export {
   observeAccepts,
   type SecureAddress,
 } from './listener.ts';
+export { isLoopbackSocket, isOwnUser } from './local-user.ts';
 export { type BudgetHolder, MemoryBudget } from './memory-budget.ts';
+export { connectionStarterOf } from './node-internals.ts';
 export { openFiles, openFilesMax } from './open-files.ts';
+export { holdBody, holdRequest, httpBytesOf, openResponsesOf } from './open-requests.ts';
 export { RefusalLog } from './refusal-log.ts';
+export { refuseInTurn } from './refuse-in-turn.ts';
 export { Reloaded, type Secrets } from './reloaded.ts';
+export { isPipe, readSettingFile } from './setting-file.ts';
+export { createSlicer, paced, settled } from './slicer.ts';
+export { limitBodyStall } from './slow-body.ts';
 export { SocketOutput } from './socket-output.ts';
 export { StartGate } from './start-gate.ts';
 export { TimeSlicer } from './time-slicer.ts';
+export type { TlsContainer } from './tls-files.ts';
 export {
   readCertificates,
   readKeyPair,
@@ -47,4 +82,5 @@ export {
   mayAdminister,
   restrictTrust,
 } from './trust.ts';
+export { turnAway } from './turn-away.ts';
 export { WorkQueue } from './work-queue.ts';

@@ -1,6 +1,6 @@
 // Counts the clients that this process refuses or disconnects at a limit. Such a client often gets
 // no error, so the member's log, alarms, metrics and INFO report them.
-import { unmappedIp } from '@lockstep/model/internal';
+import { unmappedIp } from '@lockstep/model';
 
 export const LIMIT_NAMES = [
   'open-files',

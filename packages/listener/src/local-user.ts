@@ -1,7 +1,7 @@
 // Which user has opened a loopback connection, according to Linux's tables of TCP sockets.
 import { readFile } from 'node:fs/promises';
 import { isIPv4, type Socket } from 'node:net';
-import { unmappedIp } from '@lockstep/model/internal';
+import { unmappedIp } from '@lockstep/model';
 
 const TABLES = ['/proc/net/tcp', '/proc/net/tcp6'];
 /** The kernel can skip a row while other sockets come and go. */

@@ -1,6 +1,6 @@
 import { constants, randomBytes } from 'node:crypto';
 import type { PeerCertificate, Server, TLSSocket, TlsOptions } from 'node:tls';
-import { unmappedIp } from '@lockstep/model/internal';
+import { unmappedIp } from '@lockstep/model';
 import { commonNameOf } from './certificate-name.ts';
 import { presentedChain } from './chain.ts';
 import { clientHandshakesOf } from './client-files.ts';

@@ -3,7 +3,7 @@
 import type { IncomingMessage } from 'node:http';
 import type { Server, Socket } from 'node:net';
 import type { TLSSocket } from 'node:tls';
-import { unmappedIp } from '@lockstep/model/internal';
+import { unmappedIp } from '@lockstep/model';
 import { type Caller, type ClusterAccess, isAdministrator } from './access-rules.ts';
 import { isKnownOwnUser, isLoopbackSocket } from './local-user.ts';
 

@@ -6,8 +6,7 @@ import { connect as connectTls, TLSSocket } from 'node:tls';
 import { expect, it, onTestFinished } from 'vitest';
 import { TestAuthority } from '../../../test/support/certificates.ts';
 import { VirtualTime } from '../../replica/test/virtual-time.ts';
-import { Credentials, type Listener, listen } from '../src/index.ts';
-import { dismissCrowd, onDismissal } from '../src/internal.ts';
+import { Credentials, dismissCrowd, type Listener, listen, onDismissal } from '../src/index.ts';
 
 const CROWD = 60;
 

@@ -2,7 +2,7 @@ import { once } from 'node:events';
 import { createServer } from 'node:http';
 import { type AddressInfo, connect } from 'node:net';
 import { expect, it, onTestFinished } from 'vitest';
-import { holdRequest } from '../src/internal.ts';
+import { holdRequest } from '../src/index.ts';
 
 it('closes each pipelined response once when its connection closes', async () => {
   const closed: string[] = [];

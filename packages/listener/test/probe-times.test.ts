@@ -1,6 +1,6 @@
 import { Socket } from 'node:net';
 import { expect, it, onTestFinished, vi } from 'vitest';
-import { closeWhenVanished } from '../src/internal.ts';
+import { closeWhenVanished } from '../src/index.ts';
 
 const canSpaceProbes =
   Number.parseInt(process.versions.node, 10) > 26 || Socket.prototype.setKeepAlive.length > 2;

@@ -3,8 +3,14 @@ import { connect, Socket } from 'node:net';
 import { connect as connectTls } from 'node:tls';
 import { afterAll, describe, expect, it, onTestFinished } from 'vitest';
 import { TestAuthority } from '../../../test/support/certificates.ts';
-import { bind, Credentials, createHttpServer, type Listener, listen } from '../src/index.ts';
-import { closeWhenVanished } from '../src/internal.ts';
+import {
+  bind,
+  Credentials,
+  closeWhenVanished,
+  createHttpServer,
+  type Listener,
+  listen,
+} from '../src/index.ts';
 
 /** The kernel's timers of the connections at a local port: 02 waits to ask a silent client. */
 function timersAt(port: number): string[] {

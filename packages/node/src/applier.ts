@@ -1,6 +1,6 @@
 // Applies committed entries to the user's state and to the table of members.
 import type { Index, Term } from '@lockstep/model';
-import { Queue } from '@lockstep/model/internal';
+import { Queue } from '@lockstep/model';
 import { type Entry, EntryType, type Raft } from '@lockstep/raft';
 import { type Batch, changeOf, decodeBatch } from './batch.ts';
 import { NodeError } from './errors.ts';

@@ -1,5 +1,6 @@
 // The data of a log entry. Its member encodes it once, and the leader appends it as it is.
 import {
+  asBuffer,
   BinaryFormatError,
   BinaryReader,
   BinaryWriter,
@@ -7,7 +8,6 @@ import {
   type MemberId,
   type Term,
 } from '@lockstep/model';
-import { asBuffer } from '@lockstep/model/internal';
 import type { Change } from './members.ts';
 
 const Format = { Commands: 1, Change: 2 } as const;

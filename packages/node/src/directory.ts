@@ -11,11 +11,12 @@ import {
   type LogStore,
   type LogStoreHandlers,
   lockDirectory,
+  makeDurableDirectory,
   NodeFileSystem,
   openWal,
+  syncName,
   type WalOptions,
 } from '@lockstep/storage';
-import { makeDurableDirectory, syncName } from '@lockstep/storage/internal';
 import { damaged, NodeError } from './errors.ts';
 import { configurationOf } from './members.ts';
 import type { Settings } from './options.ts';

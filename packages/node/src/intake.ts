@@ -1,6 +1,6 @@
 // The leader's side of proposals.ts: it appends each member's batches once, and in order.
 import type { MemberId, Term } from '@lockstep/model';
-import { Queue } from '@lockstep/model/internal';
+import { Queue } from '@lockstep/model';
 import type { DeferringRaft, ProposeResult } from '@lockstep/raft';
 import { type Batch, changeOf } from './batch.ts';
 import type { Change } from './members.ts';

@@ -7,7 +7,7 @@
 // member applies 7 and then an entry of term 4. Terms never fall in a log, so 8 will never apply.
 // Its commands go to the new leader, in a new *session* whose numbers begin at 1 again.
 import type { Incarnation, MemberId, Term } from '@lockstep/model';
-import { Queue } from '@lockstep/model/internal';
+import { Queue } from '@lockstep/model';
 import { type Batch, encodeBatch } from './batch.ts';
 import { NodeError, type NodeErrorCode } from './errors.ts';
 

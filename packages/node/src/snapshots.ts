@@ -7,7 +7,7 @@ import { join } from 'node:path';
 import type { Index, MemberId } from '@lockstep/model';
 import type { Raft } from '@lockstep/raft';
 import type { LogStore } from '@lockstep/storage';
-import { syncName } from '@lockstep/storage/internal';
+import { syncName } from '@lockstep/storage';
 import type { Applier } from './applier.ts';
 import { RECEIVED_SNAPSHOT, SNAPSHOT, WRITTEN_SNAPSHOT } from './directory.ts';
 import { wrapped } from './errors.ts';

@@ -1,5 +1,4 @@
-import { type Index, invariant } from '@lockstep/model';
-import { Queue } from '@lockstep/model/internal';
+import { type Index, invariant, Queue } from '@lockstep/model';
 
 /**
  * Appends sent to one follower and not yet acknowledged: the last index and the bytes of each.

@@ -1,5 +1,4 @@
-import { invariant, type MemberId, NO_MEMBER, probe } from '@lockstep/model';
-import { NONE, withItem } from '@lockstep/model/internal';
+import { invariant, type MemberId, NO_MEMBER, NONE, probe, withItem } from '@lockstep/model';
 import { dataBytes } from './config.ts';
 import type { Entry, Message, ProposeResult, ReadContext } from './contract.ts';
 import { EntryType } from './contract.ts';

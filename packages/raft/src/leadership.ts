@@ -1,5 +1,4 @@
-import { type Index, invariant, type MemberId } from '@lockstep/model';
-import { Queue } from '@lockstep/model/internal';
+import { type Index, invariant, type MemberId, Queue } from '@lockstep/model';
 import type { RaftConfig } from './contract.ts';
 import type { Membership } from './membership.ts';
 import { Progress } from './progress.ts';

@@ -1,5 +1,4 @@
-import { type Index, invariant, probe, type Term } from '@lockstep/model';
-import { NONE } from '@lockstep/model/internal';
+import { type Index, invariant, NONE, probe, type Term } from '@lockstep/model';
 import { entryBytes } from './config.ts';
 import type { Entry, LogReader, SnapshotMeta } from './contract.ts';
 import { EntryType } from './contract.ts';

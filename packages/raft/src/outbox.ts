@@ -1,5 +1,5 @@
 import type { MemberId } from '@lockstep/model';
-import { NONE, withItem } from '@lockstep/model/internal';
+import { NONE, withItem } from '@lockstep/model';
 import type { Message, ReadContext, ReadState } from './contract.ts';
 import type { Tracer } from './trace.ts';
 

@@ -1,5 +1,12 @@
-import { type Index, invariant, type MemberId, probe } from '@lockstep/model';
-import { NONE, withItem, withoutFirst } from '@lockstep/model/internal';
+import {
+  type Index,
+  invariant,
+  type MemberId,
+  NONE,
+  probe,
+  withItem,
+  withoutFirst,
+} from '@lockstep/model';
 import type { ReadContext } from './contract.ts';
 import { RULES } from './rules.ts';
 

@@ -1,5 +1,12 @@
-import { type Index, invariant, type MemberId, NO_MEMBER, type Term } from '@lockstep/model';
-import { NONE, Queue } from '@lockstep/model/internal';
+import {
+  type Index,
+  invariant,
+  type MemberId,
+  NO_MEMBER,
+  NONE,
+  Queue,
+  type Term,
+} from '@lockstep/model';
 import { entryBytes } from './config.ts';
 import type { AppendTask, Entry, HardState, RaftConfig, Ready, Role } from './contract.ts';
 import type { Core } from './core.ts';

@@ -1,5 +1,4 @@
-import { type Index, invariant, type MemberId, probe } from '@lockstep/model';
-import { NONE } from '@lockstep/model/internal';
+import { type Index, invariant, type MemberId, NONE, probe } from '@lockstep/model';
 import { entryBytes } from './config.ts';
 import type { AppendResponse, Entry, HeartbeatResponse, ReadContext } from './contract.ts';
 import type { Core } from './core.ts';

@@ -1,5 +1,4 @@
-import { type Index, invariant } from '@lockstep/model';
-import { Queue } from '@lockstep/model/internal';
+import { type Index, invariant, Queue } from '@lockstep/model';
 import type { Entry } from './contract.ts';
 
 /**

@@ -19,7 +19,6 @@ export { Clients, clientsOf } from './clients/clients.ts';
 export type { Estimate } from './clients/demand.ts';
 export type { Flow, Task } from './clients/flow.ts';
 export * from './contract.ts';
-export * from './deprecated.ts';
 export type { CreateEngine, Engine } from './engine.ts';
 export type {
   KeyContent,

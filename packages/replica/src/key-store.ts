@@ -1,6 +1,11 @@
 import type { ByteString, ClusterTimeMs, LeaseHandle, Revision } from '@lockstep/model';
-import type { AnyKeyspace, ChangeEvent, LiveRecord, StateView } from '@lockstep/state-machine';
-import type { Setting } from '@lockstep/state-machine/internal';
+import type {
+  AnyKeyspace,
+  ChangeEvent,
+  LiveRecord,
+  Setting,
+  StateView,
+} from '@lockstep/state-machine';
 
 export type { Setting };
 

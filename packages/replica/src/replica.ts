@@ -1,4 +1,5 @@
 import {
+  type Arrival,
   type FileError,
   type Incarnation,
   type Index,
@@ -6,16 +7,16 @@ import {
   LockstepError,
   type MemberId,
   type Sequence,
+  SINCE,
 } from '@lockstep/model';
-import { type Arrival, SINCE } from '@lockstep/model/internal';
 import { type Configuration, createRaft } from '@lockstep/raft';
 import {
   FEATURE_LEVEL,
   type HistoryReference,
+  LATE_REQUESTS_OPTION,
   levelError,
   type StateMachine,
 } from '@lockstep/state-machine';
-import { LATE_REQUESTS_OPTION } from '@lockstep/state-machine/internal';
 import { UndoneRecorder } from './backup/undone-recorder.ts';
 import {
   type CheckpointViewDone,

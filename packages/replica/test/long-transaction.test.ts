@@ -1,5 +1,4 @@
-import { BinaryWriter, ProcedureFamily, writeCommandHead } from '@lockstep/model';
-import { countWork, WORK } from '@lockstep/model/internal';
+import { BinaryWriter, countWork, ProcedureFamily, WORK, writeCommandHead } from '@lockstep/model';
 import { expect, it } from 'vitest';
 import { World } from './test-world.ts';
 

@@ -1,4 +1,4 @@
-import { countWork, WORK } from '@lockstep/model/internal';
+import { countWork, WORK } from '@lockstep/model';
 import { expect, it } from 'vitest';
 import { Clients } from '../src/clients/clients.ts';
 import { VirtualTime } from './virtual-time.ts';

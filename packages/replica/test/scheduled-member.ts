@@ -1,5 +1,4 @@
-import { BinaryWriter, ProcedureFamily, writeCommandHead } from '@lockstep/model';
-import { countWork, WORK } from '@lockstep/model/internal';
+import { BinaryWriter, countWork, ProcedureFamily, WORK, writeCommandHead } from '@lockstep/model';
 import { createStateMachine } from '@lockstep/state-machine';
 import { createLocalReplica, LocalCheckpoint } from '../src/index.ts';
 import { VirtualTime } from './virtual-time.ts';

@@ -4,7 +4,9 @@ import {
   type ByteString,
   type ClusterTimeMs,
   type CommandSession,
+  costlyInvariants,
   EntryKind,
+  HAS_ANNOTATION,
   hasSession,
   type Incarnation,
   type Index,
@@ -15,17 +17,13 @@ import {
   ProcedureFamily,
   probe,
   type Run,
+  readAnnotation,
   type Sequence,
+  SINCE,
   type Sliced,
   type Term,
-} from '@lockstep/model';
-import {
-  costlyInvariants,
-  HAS_ANNOTATION,
-  readAnnotation,
-  SINCE,
   withoutCounting,
-} from '@lockstep/model/internal';
+} from '@lockstep/model';
 import { bridgedLock } from './bridge/bindings.ts';
 import { BridgeWrites } from './bridge/bridge-writes.ts';
 import { BRIDGE_EXTENSION, BRIDGE_STATE, unbind } from './bridge/procedures.ts';

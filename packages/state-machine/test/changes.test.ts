@@ -1,26 +1,24 @@
 // The versions of tracked keys in the state: their bounds, and that all members keep the same.
-import { annotated } from '@lockstep/model/internal';
+import { annotated } from '@lockstep/model';
 import { expect, it } from 'vitest';
-import {
-  type Extension,
-  encodeRaiseFeatureLevel,
-  encodeSetOption,
-  type SettingReader,
-} from '../src/index.ts';
 import {
   agedUntil,
   Cause,
   CHANGED_MEANWHILE,
   decodeSides,
   type Erased,
+  type Extension,
   encodeAnnotation,
   encodeErase,
   encodePart,
+  encodeRaiseFeatureLevel,
+  encodeSetOption,
   encodeTrack,
   gapUntil,
+  type SettingReader,
   VERSIONS,
   type Version,
-} from '../src/internal.ts';
+} from '../src/index.ts';
 import { Driver } from './driver.ts';
 import { command, PLAIN, type Step, TOY } from './toy.ts';
 

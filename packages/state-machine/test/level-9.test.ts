@@ -1,6 +1,12 @@
 import { expect, it } from 'vitest';
-import { encodeRaiseFeatureLevel, encodeRestored, encodeSetOption } from '../src/index.ts';
-import { BACKUP_EXPECTED_OPTION, COMMAND_PARTS, encodePart } from '../src/internal.ts';
+import {
+  BACKUP_EXPECTED_OPTION,
+  COMMAND_PARTS,
+  encodePart,
+  encodeRaiseFeatureLevel,
+  encodeRestored,
+  encodeSetOption,
+} from '../src/index.ts';
 import { Driver } from './driver.ts';
 import { command, TOY } from './toy.ts';
 

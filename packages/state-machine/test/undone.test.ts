@@ -1,6 +1,10 @@
 import { describe, expect, it } from 'vitest';
-import { encodeForceNewCluster, encodeRaiseFeatureLevel } from '../src/index.ts';
-import { dueUndoneRecord, undoneUntil } from '../src/internal.ts';
+import {
+  dueUndoneRecord,
+  encodeForceNewCluster,
+  encodeRaiseFeatureLevel,
+  undoneUntil,
+} from '../src/index.ts';
 import { Driver } from './driver.ts';
 
 const RECOVERY = encodeForceNewCluster({ member: 1, clusterId: 2n, peerAddress: '' });

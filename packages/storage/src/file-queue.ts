@@ -1,5 +1,5 @@
 import type { Done } from '@lockstep/model';
-import { Queue } from '@lockstep/model/internal';
+import { Queue } from '@lockstep/model';
 
 interface Operation {
   readonly start: (done: Done) => void;

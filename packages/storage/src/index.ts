@@ -1,7 +1,8 @@
 export * from './contract.ts';
 export { DataDirectory, type DataIdentity } from './data-directory.ts';
-export * from './deprecated.ts';
 export { lockDirectory } from './directory-lock.ts';
+export { makeDurableDirectory, syncName } from './durable-names.ts';
+export { RESTORE_MARKER, refuseIncomplete } from './incomplete-directory.ts';
 export { LevelCheckpointDirectory, type LevelOptions } from './level-checkpoint-directory.ts';
 export { LevelCheckpointStore } from './level-checkpoint-store.ts';
 export { NodeFileSystem } from './node-file-system.ts';

@@ -1,9 +1,7 @@
-export { formatBytes as bytesText } from '@lockstep/model/internal';
 export {
   isTenantPrincipal,
   type NameSpace,
   TENANT_FULL,
-  TENANTS_LEVEL,
   type TenantId,
   type TenantUsage,
   type Use,
@@ -36,6 +34,13 @@ export {
   type TenantChange,
   unknownTenant,
 } from './state/change.ts';
-export { recount, type TenantDirectory, tenantOf, tenantsOf, usageOf } from './state/directory.ts';
+export {
+  recount,
+  TENANTS,
+  type TenantDirectory,
+  tenantOf,
+  tenantsOf,
+  usageOf,
+} from './state/directory.ts';
 export type { Credential, Limits, NewCredential, Prefix, TenantRecord } from './state/record.ts';
 export type { Tenant } from './state/tenant.ts';

@@ -1,6 +1,10 @@
 import { EMPTY_BYTES, LeaseKind } from '@lockstep/model';
-import { encodeRaiseFeatureLevel, QUOTA_OPTION, TENANT_FULL } from '@lockstep/state-machine';
-import { chargeToLease } from '@lockstep/state-machine/internal';
+import {
+  chargeToLease,
+  encodeRaiseFeatureLevel,
+  QUOTA_OPTION,
+  TENANT_FULL,
+} from '@lockstep/state-machine';
 import fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { defaultPrefixes, encodeChange, tenantsOf } from '../src/index.ts';

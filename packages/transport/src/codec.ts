@@ -4,8 +4,9 @@ import {
   BinaryWriter,
   decodeRun,
   encodeRun,
+  NONE,
+  withItem,
 } from '@lockstep/model';
-import { NONE, withItem } from '@lockstep/model/internal';
 import { type AppendRequest, type Entry, EntryType, type ReadContext } from '@lockstep/raft';
 import type { PeerMessage } from './peer-message.ts';
 import { packPlain, unpackPlain } from './plain-message-pack.ts';

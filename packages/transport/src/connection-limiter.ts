@@ -1,6 +1,6 @@
 import type { Server, Socket } from 'node:net';
-import { clientOn, countRefusal } from '@lockstep/listener/internal';
-import { unmappedIp } from '@lockstep/model/internal';
+import { clientOn, countRefusal } from '@lockstep/listener';
+import { unmappedIp } from '@lockstep/model';
 
 /** Limits open connections per IP address, so that one client cannot use them all. */
 export class ConnectionLimiter {

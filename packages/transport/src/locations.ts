@@ -3,7 +3,7 @@
 // answer: the host name, the port, and the checks of certificate and member stay the same.
 import { type AddressInfo, isIP, type LookupFunction, type Socket } from 'node:net';
 import type { MemberId } from '@lockstep/model';
-import { unmappedIp } from '@lockstep/model/internal';
+import { unmappedIp } from '@lockstep/model';
 
 /** As the member itself reports it. A connection's source address may be that of a proxy. */
 export type Location = readonly [member: MemberId, ip: string, port: number];

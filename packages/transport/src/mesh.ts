@@ -1,13 +1,13 @@
 import type { IncomingMessage, Server, ServerResponse } from 'node:http';
 import type { AddressInfo, LookupFunction, Socket } from 'node:net';
 import {
+  admit,
   bind,
   type Credentials,
   createHttpServer,
   type Listener,
   RefusalLog,
 } from '@lockstep/listener';
-import { admit } from '@lockstep/listener/internal';
 import {
   type Incarnation,
   invariant,

@@ -2,8 +2,7 @@
 // a snapshot would delay heartbeats for seconds. So a connection keeps only as many bytes in flight
 // as the link delivers in a short time.
 
-import { copyBytes } from '@lockstep/model';
-import { Queue } from '@lockstep/model/internal';
+import { copyBytes, Queue } from '@lockstep/model';
 
 /** The round trip that the window aims for, queues included. A long path gets a longer one. */
 const TARGET_MS = 500;

@@ -1,5 +1,12 @@
-import type { Incarnation, Index, MemberId, RenewalGroup, Run, Sequence } from '@lockstep/model';
-import type { Arrival } from '@lockstep/model/internal';
+import type {
+  Arrival,
+  Incarnation,
+  Index,
+  MemberId,
+  RenewalGroup,
+  Run,
+  Sequence,
+} from '@lockstep/model';
 import type { Message, SnapshotMeta } from '@lockstep/raft';
 
 /** The handshake identifies the sender. Raft messages also name their sender and receiver. */

@@ -1,6 +1,6 @@
 // Lockstep and Redis as three nodes, each with a Sentinel port and a Cluster port.
 import assert from 'node:assert';
-import { SINCE } from '@lockstep/model/internal';
+import { SINCE } from '@lockstep/model';
 import { type Fault, FaultyCluster } from '../../support/faulty-cluster.ts';
 import * as original from '../../support/originals.ts';
 import { askOnce } from '../../support/redis.ts';

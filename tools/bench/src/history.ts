@@ -8,7 +8,7 @@ import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { parseArgs } from 'node:util';
 import type { History } from '../../../packages/admin/src/api.ts';
-import { BLANK, directoryFiles, Journal, Kind } from '../../../packages/journal/src/internal.ts';
+import { BLANK, directoryFiles, Journal, Kind } from '../../../packages/journal/src/index.ts';
 import { RawClient } from '../../../test/support/redis.ts';
 import { until } from '../../../test/support/until.ts';
 import { LOCKSTEP } from './processes.ts';

@@ -1,6 +1,6 @@
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { costlyInvariants } from '@lockstep/model/internal';
+import { costlyInvariants } from '@lockstep/model';
 import { type Plan, planOf, USAGE } from './command-line.ts';
 import { probeCatalogue } from './probe-catalogue.ts';
 import { profileOptions } from './profiles.ts';

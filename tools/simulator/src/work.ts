@@ -1,4 +1,4 @@
-import { countWork, WORK } from '@lockstep/model/internal';
+import { countWork, WORK } from '@lockstep/model';
 import type { ApplySink, StateMachine } from '@lockstep/state-machine';
 import type { World } from './world.ts';
 

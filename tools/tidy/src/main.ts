@@ -1,6 +1,5 @@
 import { checkBoundaries, readGraph } from './boundaries.ts';
 import { checkLinks } from './links.ts';
-import { checkPublicNames } from './public-names.ts';
 import { checkSources } from './sources.ts';
 import { checkStructure, readImports } from './structure.ts';
 import { checkTarballLinks } from './tarball-links.ts';
@@ -10,7 +9,6 @@ const findings = [
   ...checkBoundaries(readGraph(root)),
   ...checkStructure(readImports(root)),
   ...checkSources(root),
-  ...checkPublicNames(root),
   ...checkLinks(root),
   ...checkTarballLinks(root),
 ];

@@ -1,7 +1,7 @@
 // All locks of the cluster, sorted and filtered. Changes are collected, and merged into the sorted
 // rows in one pass when the page next renders. Only a load or another order sorts everything.
 import type { Lock, LockId } from '@lockstep/admin/api';
-import { searchFor } from '@lockstep/model/internal/names';
+import { searchFor } from '@lockstep/model/names';
 import { whoParts } from '../text/client.ts';
 
 export interface LockRow {

@@ -1,5 +1,5 @@
 import type { ClientIdentity } from '@lockstep/admin/api';
-import { NAME_SEPARATOR, shownName } from '@lockstep/model/internal/names';
+import { NAME_SEPARATOR, shownName } from '@lockstep/model/names';
 
 export function addressOf({ host, port }: ClientIdentity): string {
   if (port === undefined) return host;

@@ -1,6 +1,6 @@
 // Clients choose names and values. A character that draws nothing, or reverses the text around it,
 // could make one lock look like another, so the console shows each as an escape sequence.
-import { shownName } from '@lockstep/model/internal/names';
+import { shownName } from '@lockstep/model/names';
 
 const INVISIBLE = /((?![ \n\t])[\p{Cc}\p{Cf}\p{Cs}\p{Z}\p{Default_Ignorable_Code_Point}])/u;
 const BYTES = /((?:\\x[0-9a-f]{2})+)/;

@@ -1,4 +1,4 @@
-import { shownName } from '@lockstep/model/internal/names';
+import { shownName } from '@lockstep/model/names';
 import type { VNode } from 'preact';
 import { Message, Text } from './text.tsx';
 

@@ -1,4 +1,4 @@
-import { shownName } from '@lockstep/model/internal/names';
+import { shownName } from '@lockstep/model/names';
 import type { ComponentChildren, VNode } from 'preact';
 import { useLayoutEffect, useRef } from 'preact/hooks';
 import { CopyButton } from './copy-button.tsx';

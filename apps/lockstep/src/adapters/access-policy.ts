@@ -1,6 +1,5 @@
 // The facts for the listener's access rules, from this member's settings and the cluster's state.
-import { RefusalLog } from '@lockstep/listener';
-import { type ClusterAccess, enforceAccess, type PortAccess } from '@lockstep/listener/internal';
+import { type ClusterAccess, enforceAccess, type PortAccess, RefusalLog } from '@lockstep/listener';
 import { hasJoined, type Replica } from '@lockstep/replica';
 import type { StateView } from '@lockstep/state-machine';
 import { tenantsOf } from '@lockstep/tenants';

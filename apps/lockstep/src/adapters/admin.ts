@@ -19,9 +19,7 @@ import {
   usageRoute,
   WaitMonitor,
 } from '@lockstep/admin';
-
-import { RefusalLog } from '@lockstep/listener';
-import { isAdminDataOpen } from '@lockstep/listener/internal';
+import { isAdminDataOpen, RefusalLog } from '@lockstep/listener';
 import { hasJoined } from '@lockstep/replica';
 import type { Closable } from '../member/shutdown.ts';
 import { addressesOf, parseAddress, parseList } from '../settings/option-value.ts';

@@ -2,7 +2,7 @@
 import { type ForwardingOperator, ForwardingRefusal } from '@lockstep/adapter-redis';
 import { type ApiCall, ApiError, type ApiRoute } from '@lockstep/admin';
 import type { Alarm } from '@lockstep/admin/api';
-import { SINCE } from '@lockstep/model/internal';
+import { SINCE } from '@lockstep/model';
 import { caughtUp } from '@lockstep/replica';
 import { levelError } from '@lockstep/state-machine';
 import { shellWord } from '../client/output.ts';

@@ -1,12 +1,12 @@
 import {
   ForwardingOperator,
+  hasRedisGuests,
   hasRedisUsers,
   isRedisOpen,
   REDLOCK_INSTANCES_MAX,
   RedisProxy,
   redisAdapter,
 } from '@lockstep/adapter-redis';
-import { hasRedisGuests } from '@lockstep/adapter-redis/internal';
 import type { Secrets } from '@lockstep/listener';
 import { fromByteString, LockstepError, utf8Text } from '@lockstep/model';
 import type { OpenAdapter, Replica, RequestMeter } from '@lockstep/replica';

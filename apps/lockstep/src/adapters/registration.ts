@@ -1,6 +1,5 @@
 import type { ApiRoute, ClusterMonitor, Instruments, LockHistory, Metrics } from '@lockstep/admin';
-import type { Audit, IsProtected, StartGate } from '@lockstep/listener';
-import type { ClusterAccess } from '@lockstep/listener/internal';
+import type { Audit, ClusterAccess, IsProtected, StartGate } from '@lockstep/listener';
 import type {
   Adapter,
   MemberReplica,

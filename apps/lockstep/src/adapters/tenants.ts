@@ -1,7 +1,5 @@
-import { RefusalLog } from '@lockstep/listener';
-import { clientPlaces, countRefusal, whenFilesRunShort } from '@lockstep/listener/internal';
-import { LockstepError } from '@lockstep/model';
-import { every, SINCE } from '@lockstep/model/internal';
+import { clientPlaces, countRefusal, RefusalLog, whenFilesRunShort } from '@lockstep/listener';
+import { every, LockstepError, SINCE } from '@lockstep/model';
 import type { StateView } from '@lockstep/state-machine';
 import { encodeAuth, gateOf, tenantsOf } from '@lockstep/tenants';
 import type { Closable } from '../member/shutdown.ts';

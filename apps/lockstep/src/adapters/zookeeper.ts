@@ -2,11 +2,11 @@ import { isDeepStrictEqual } from 'node:util';
 import {
   type AuthenticationOptions,
   type ClientAuth,
+  childrenIndex,
   Distribution,
   ReplicationMeasures,
   zookeeperAdapter,
 } from '@lockstep/adapter-zookeeper';
-import { childrenIndex } from '@lockstep/adapter-zookeeper/internal';
 import type { Alarm } from '@lockstep/admin/api';
 import { RefusalLog } from '@lockstep/listener';
 import { fromByteString, LockstepError, printable, utf8Text } from '@lockstep/model';

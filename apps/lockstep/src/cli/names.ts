@@ -1,11 +1,6 @@
 // Names on the command line are literal. The commands get them as the admin API spells them.
 import { LockstepError } from '@lockstep/model';
-import {
-  headOfAbbreviation,
-  isSpelling,
-  shownName,
-  spellingOf,
-} from '@lockstep/model/internal/names';
+import { headOfAbbreviation, isSpelling, shownName, spellingOf } from '@lockstep/model/names';
 import type { Command } from 'commander';
 
 type Given = string | { readonly prefix: string } | readonly Given[] | undefined;

@@ -26,7 +26,7 @@ export function formatMs(ms: number): string {
   return `${Math.floor(minutes / 60)} h ${minutes % 60} min`;
 }
 
-export { shellWord } from '@lockstep/model/internal/names';
+export { shellWord } from '@lockstep/model/names';
 
 /**
  * Lets a command finish with its own exit code when its reader, such as `head`, has ended. Output

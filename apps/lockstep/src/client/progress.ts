@@ -1,5 +1,4 @@
-import { printable } from '@lockstep/model';
-import { formatBytes } from '@lockstep/model/internal';
+import { formatBytes, printable } from '@lockstep/model';
 import { noteProgress } from './stall-limit.ts';
 
 export interface ProgressOptions {

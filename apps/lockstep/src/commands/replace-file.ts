@@ -1,6 +1,6 @@
 import { lchownSync, renameSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { basename, dirname, join } from 'node:path';
-import { syncName } from '@lockstep/storage/internal';
+import { syncName } from '@lockstep/storage';
 
 /** Where a file or folder is written before it gets its name. A shell's `*` does not match it. */
 export const draftOf = (path: string): string => join(dirname(path), `.${basename(path)}.new`);

@@ -3,9 +3,14 @@
 import { readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import type { Alarm } from '@lockstep/admin/api';
-import { BinaryFormatError, type Index, InvariantError, printable } from '@lockstep/model';
-import { quotedKey } from '@lockstep/model/internal';
-import type { ApplyStep } from '@lockstep/state-machine/internal';
+import {
+  BinaryFormatError,
+  type Index,
+  InvariantError,
+  printable,
+  quotedKey,
+} from '@lockstep/model';
+import type { ApplyStep } from '@lockstep/state-machine';
 import { shellWord } from '../client/output.ts';
 import { VERSION } from '../version.ts';
 

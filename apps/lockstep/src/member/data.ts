@@ -4,8 +4,15 @@ import { setTimeout } from 'node:timers/promises';
 import { Instruments } from '@lockstep/admin';
 import type { Credentials } from '@lockstep/listener';
 import { type FileError, type Incarnation, LockstepError } from '@lockstep/model';
-import { DataDirectory, type DataIdentity, lockDirectory, NodeFileSystem } from '@lockstep/storage';
-import { RESTORE_MARKER, refuseIncomplete, syncName } from '@lockstep/storage/internal';
+import {
+  DataDirectory,
+  type DataIdentity,
+  lockDirectory,
+  NodeFileSystem,
+  RESTORE_MARKER,
+  refuseIncomplete,
+  syncName,
+} from '@lockstep/storage';
 import { unwatched } from '../client/stall-limit.ts';
 import type { Settings } from '../settings/settings.ts';
 import { BootstrapGate } from './bootstrap-gate.ts';

@@ -1,4 +1,4 @@
-import { SINCE } from '@lockstep/model/internal';
+import { SINCE } from '@lockstep/model';
 import type { Replica } from '@lockstep/replica';
 import { encodePeerAddressHint, type MemberRecord } from '@lockstep/state-machine';
 import type { Logger } from 'pino';

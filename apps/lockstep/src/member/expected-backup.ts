@@ -1,10 +1,9 @@
 // `--backup-to` is a setting of each member, so it gets lost when all members are replaced. A
 // cluster option remembers that there was a backup.
 import type { Alarm } from '@lockstep/admin/api';
-import { SINCE } from '@lockstep/model/internal';
+import { SINCE } from '@lockstep/model';
 import type { Replica } from '@lockstep/replica';
-import { encodeSetOption } from '@lockstep/state-machine';
-import { BACKUP_EXPECTED_OPTION } from '@lockstep/state-machine/internal';
+import { BACKUP_EXPECTED_OPTION, encodeSetOption } from '@lockstep/state-machine';
 
 /** Run it once the member has caught up. */
 export function expectedBackupCheck(

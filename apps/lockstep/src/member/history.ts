@@ -1,5 +1,5 @@
 import { join } from 'node:path';
-import { directoryFiles, Journal } from '@lockstep/journal/internal';
+import { directoryFiles, Journal } from '@lockstep/journal';
 import type { Logger } from 'pino';
 import { parseDuration } from '../settings/option-value.ts';
 import type { Settings } from '../settings/settings.ts';

@@ -1,5 +1,5 @@
 import type { Clock } from '@lockstep/model';
-import { LATE_OUTCOMES, type LateOutcome } from '@lockstep/model/internal';
+import { LATE_OUTCOMES, type LateOutcome } from '@lockstep/model';
 
 const INTERVAL_MS = 1000;
 

@@ -1,7 +1,7 @@
 // Reports the clients that this member refuses at a limit: in its log, and as an alarm.
 import type { Alarm } from '@lockstep/admin/api';
+import type { LimitName } from '@lockstep/listener';
 import { RefusalLog } from '@lockstep/listener';
-import type { LimitName } from '@lockstep/listener/internal';
 import type { Clock } from '@lockstep/model';
 
 /** The alarm lasts this long after the last refusal. */

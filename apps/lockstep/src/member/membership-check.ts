@@ -1,7 +1,7 @@
 import type { Alarm } from '@lockstep/admin/api';
 import type { Credentials } from '@lockstep/listener';
 import type { LockstepError, MemberId, Revision } from '@lockstep/model';
-import { every } from '@lockstep/model/internal';
+import { every } from '@lockstep/model';
 import { type MemberReplica, memberName, submitted } from '@lockstep/replica';
 import { nodeClock } from '@lockstep/replica/node';
 import { encodeAdvanceRevision } from '@lockstep/state-machine';

@@ -1,5 +1,5 @@
 import type { Scheduler } from '@lockstep/model';
-import { NONE, withItem } from '@lockstep/model/internal';
+import { NONE, withItem } from '@lockstep/model';
 
 export { nodeClock, nodeRandom, nodeScheduler } from '@lockstep/replica/node/ports';
 

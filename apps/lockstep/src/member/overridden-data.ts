@@ -3,7 +3,7 @@
 import { existsSync, readdirSync, realpathSync, statSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { LockstepError } from '@lockstep/model';
-import { refuseIncomplete } from '@lockstep/storage/internal';
+import { refuseIncomplete } from '@lockstep/storage';
 import { shellWord } from '../client/output.ts';
 import type { ServeSettings } from '../settings/sources.ts';
 import { ZOOKEEPER_ENTRY } from './foreign-data.ts';

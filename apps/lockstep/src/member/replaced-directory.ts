@@ -8,7 +8,7 @@ import { existsSync, readFileSync, renameSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { LockstepError } from '@lockstep/model';
 import type { DataIdentity } from '@lockstep/storage';
-import { syncName } from '@lockstep/storage/internal';
+import { syncName } from '@lockstep/storage';
 
 const FILE = 'replaced.json';
 

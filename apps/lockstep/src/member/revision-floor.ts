@@ -1,5 +1,4 @@
-import { ETCD, encodeMemberCompact } from '@lockstep/adapter-etcd';
-import { sharePasswordHashes } from '@lockstep/adapter-etcd/internal';
+import { ETCD, encodeMemberCompact, sharePasswordHashes } from '@lockstep/adapter-etcd';
 import { type Index, LockstepError, type Revision } from '@lockstep/model';
 import type { RestoredStart } from '@lockstep/replica';
 import {

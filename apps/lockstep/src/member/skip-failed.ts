@@ -1,6 +1,6 @@
 // `lockstep recover --skip-failed`: replays a log without the steps on which apply throws.
 import type { Index, LeaseHandle } from '@lockstep/model';
-import { type ApplyStep, failedStepOf } from '@lockstep/state-machine/internal';
+import { type ApplyStep, failedStepOf } from '@lockstep/state-machine';
 import { describeStep, skipCommand } from './apply-failure.ts';
 
 export type Skips = (step: ApplyStep) => boolean;

@@ -1,5 +1,5 @@
 import type { Clock, Timer } from '@lockstep/model';
-import { every, formatBytes, SINCE } from '@lockstep/model/internal';
+import { every, formatBytes, SINCE } from '@lockstep/model';
 import type { Replica } from '@lockstep/replica';
 import { encodeSetMemoryLimit, QUOTA_OPTION } from '@lockstep/state-machine';
 import type { Logger } from 'pino';

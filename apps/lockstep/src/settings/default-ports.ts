@@ -8,7 +8,7 @@ import { existsSync, writeFileSync } from 'node:fs';
 import { createServer, type ListenOptions, type Server } from 'node:net';
 import { join } from 'node:path';
 import { LockstepError } from '@lockstep/model';
-import { syncName } from '@lockstep/storage/internal';
+import { syncName } from '@lockstep/storage';
 import { type Address, addressesOf, formatAddress, parseAddress } from './option-value.ts';
 import { DEFAULT_CLIENT_PORTS } from './options.ts';
 import { LISTENER_FLAGS } from './security.ts';

@@ -1,7 +1,7 @@
 // A JKS or PKCS #12 store that zoo.cfg names, as the PEM that the TLS code reads.
 
-import type { TlsContainer } from '@lockstep/listener/internal';
-import { readSettingFile } from '@lockstep/listener/internal';
+import type { TlsContainer } from '@lockstep/listener';
+import { readSettingFile } from '@lockstep/listener';
 import { readStoreEntries, type StoreEntries, WrongPassword } from './key-store-formats.ts';
 import { expandHome } from './text-file.ts';
 

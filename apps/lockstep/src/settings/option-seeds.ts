@@ -1,6 +1,5 @@
 import { autoCompactionPeriod, autoCompactionRevisions } from '@lockstep/adapter-etcd';
-import { type Clock, LockstepError, type Timer } from '@lockstep/model';
-import { SINCE } from '@lockstep/model/internal';
+import { type Clock, LockstepError, SINCE, type Timer } from '@lockstep/model';
 import type { Replica } from '@lockstep/replica';
 import { encodeSeedOption, type OptionSetting, QUOTA_OPTION } from '@lockstep/state-machine';
 import { parseDuration } from './option-value.ts';

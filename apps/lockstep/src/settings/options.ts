@@ -1,5 +1,4 @@
-import { LIMITS } from '@lockstep/model';
-import { FEATURE_LEVEL } from '@lockstep/model/internal';
+import { FEATURE_LEVEL, LIMITS } from '@lockstep/model';
 import type { Value } from './option-value.ts';
 
 /** One setting of `serve`. Flags, `LOCKSTEP_*` variables, YAML keys and help come from it. */

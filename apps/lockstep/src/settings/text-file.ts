@@ -1,7 +1,7 @@
 import { isUtf8 } from 'node:buffer';
 import { existsSync } from 'node:fs';
 import { homedir } from 'node:os';
-import { readSettingFile } from '@lockstep/listener/internal';
+import { readSettingFile } from '@lockstep/listener';
 import { LockstepError } from '@lockstep/model';
 
 /** With the defaults, the member would form a new cluster of one, and grant locks. */

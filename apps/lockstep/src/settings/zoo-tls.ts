@@ -1,5 +1,5 @@
 // The TLS settings of a zoo.cfg: for the secure client port, and between members.
-import { readSettingFile } from '@lockstep/listener/internal';
+import { readSettingFile } from '@lockstep/listener';
 import type { JavaProperties } from './java-properties.ts';
 import { JavaKeyStore } from './key-store.ts';
 import { formatAddress, parseList } from './option-value.ts';

@@ -1,5 +1,5 @@
 // Each kind of protection, around a key and a lock whose values contain SECRET.
-import { isSecured } from '@lockstep/listener/internal';
+import { isSecured } from '@lockstep/listener';
 import { FEATURE_LEVEL } from '@lockstep/state-machine';
 import { addTenant } from '@lockstep/tenants/testing';
 import { expect, onTestFinished, vi } from 'vitest';

@@ -1,4 +1,4 @@
-import { clientOn, countRefusal } from '@lockstep/listener/internal';
+import { clientOn, countRefusal } from '@lockstep/listener';
 import type { ByteString, Clock, LockstepError, Random, Scheduler, Timer } from '@lockstep/model';
 import {
   type Clients,
@@ -13,7 +13,7 @@ import {
   type UnqueuedWaiter,
 } from '@lockstep/replica';
 import type { AnyKeyspace, AppliedTransaction, StateView, TenantId } from '@lockstep/state-machine';
-import { undoneUntil } from '@lockstep/state-machine/internal';
+import { undoneUntil } from '@lockstep/state-machine';
 import { gateOf, tenantOf } from '@lockstep/tenants';
 import type { Indexes } from '../state/indexes.ts';
 import { ENTRIES } from '../state/keyspaces.ts';

@@ -1,5 +1,4 @@
-import { NO_LEASE, utf8Text } from '@lockstep/model';
-import { SINCE } from '@lockstep/model/internal';
+import { NO_LEASE, SINCE, utf8Text } from '@lockstep/model';
 import type { KeyStore, LeaseName } from '@lockstep/replica';
 import type { Lease } from '@lockstep/state-machine';
 import { encodeTxn, NEVER_OUTDATED } from '../procedures/txn.ts';

@@ -4,11 +4,11 @@ import {
   type ByteString,
   NO_LEASE,
   type Principal,
+  SINCE,
   UnknownFormatError,
   whole,
   writeCommandHead,
 } from '@lockstep/model';
-import { SINCE } from '@lockstep/model/internal';
 import type { Procedure, Transaction } from '@lockstep/state-machine';
 import { isPinned, pinnedId, plainId } from '../state/machines.ts';
 import { checksOf, find, isLive, putCheck, putService, remove } from '../state/services/catalog.ts';

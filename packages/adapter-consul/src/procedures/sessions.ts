@@ -3,14 +3,15 @@ import {
   type ByteString,
   fromByteString,
   type LeaseHandle,
+  millisecondsOf,
   NO_LEASE,
   type Principal,
+  SINCE,
   toByteString,
   writeCommandHead,
 } from '@lockstep/model';
-import { millisecondsOf, SINCE } from '@lockstep/model/internal';
 import type { Lease, Procedure, Transaction } from '@lockstep/state-machine';
-import { chargeToLease } from '@lockstep/state-machine/internal';
+import { chargeToLease } from '@lockstep/state-machine';
 import { tenantOf } from '@lockstep/tenants';
 import { vacate } from '../state/entry-writes.ts';
 import { leaseOfSession, SESSION_LEASE, SESSIONS, type Session } from '../state/keyspaces.ts';

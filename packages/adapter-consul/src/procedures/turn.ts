@@ -1,5 +1,10 @@
-import { BinaryWriter, type ByteString, type Principal, writeCommandHead } from '@lockstep/model';
-import { SINCE } from '@lockstep/model/internal';
+import {
+  BinaryWriter,
+  type ByteString,
+  type Principal,
+  SINCE,
+  writeCommandHead,
+} from '@lockstep/model';
 import type { Procedure } from '@lockstep/state-machine';
 import { SESSION_LEASE } from '../state/keyspaces.ts';
 import { holdOf, holdPlaceOf } from '../state/locks/recognize.ts';

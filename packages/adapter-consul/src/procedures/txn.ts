@@ -3,11 +3,11 @@ import {
   type ClusterTimeMs,
   type Principal,
   type Revision,
+  SINCE,
   type Term,
   whole,
   writeCommandHead,
 } from '@lockstep/model';
-import { SINCE } from '@lockstep/model/internal';
 import {
   BridgeCause,
   type Procedure,

@@ -1,5 +1,4 @@
-import { type ByteString, LockstepError } from '@lockstep/model';
-import { countWork, SINCE, WORK } from '@lockstep/model/internal';
+import { type ByteString, countWork, LockstepError, SINCE, WORK } from '@lockstep/model';
 import type { Replica } from '@lockstep/replica';
 import { levelError } from '@lockstep/state-machine';
 import { BlockingQueries, type Ports } from '../local/blocking-queries.ts';

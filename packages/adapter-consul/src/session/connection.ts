@@ -1,8 +1,7 @@
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';
 import { certificateNameOf } from '@lockstep/listener';
-import { EMPTY_BYTES, type LeaseHandle, type Principal } from '@lockstep/model';
-import { unmappedIp } from '@lockstep/model/internal';
+import { EMPTY_BYTES, type LeaseHandle, type Principal, unmappedIp } from '@lockstep/model';
 import {
   type Client,
   type ClientDescription,

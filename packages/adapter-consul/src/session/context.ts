@@ -1,5 +1,5 @@
 import type { ByteString } from '@lockstep/model';
-import { SINCE } from '@lockstep/model/internal';
+import { SINCE } from '@lockstep/model';
 import type { Replica } from '@lockstep/replica';
 import { levelError } from '@lockstep/state-machine';
 import { type Tenant, tenantOf } from '@lockstep/tenants';

@@ -1,6 +1,6 @@
 import { type IncomingMessage, type Server, type ServerResponse, STATUS_CODES } from 'node:http';
 import type { Socket } from 'node:net';
-import { clientOn, countRefusal, onDismissal, refuseInTurn } from '@lockstep/listener/internal';
+import { clientOn, countRefusal, onDismissal, refuseInTurn } from '@lockstep/listener';
 import { type Clock, EMPTY_BYTES } from '@lockstep/model';
 import { type Clients, NOT_TIMED, type Replica, type RequestMeter } from '@lockstep/replica';
 import { type Call, type Permit, type Reply, textReply } from '../wire/call.ts';

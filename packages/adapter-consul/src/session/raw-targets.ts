@@ -5,7 +5,7 @@ import { createServer, type Server } from 'node:http';
 import type { Socket } from 'node:net';
 import { Duplex } from 'node:stream';
 import type { TLSSocket } from 'node:tls';
-import { connectionStarterOf } from '@lockstep/listener/internal';
+import { connectionStarterOf } from '@lockstep/listener';
 
 export interface ParseError extends NodeJS.ErrnoException {
   /** The last read, and the position in it at which the parser failed. */

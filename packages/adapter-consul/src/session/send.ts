@@ -1,7 +1,7 @@
 import type { ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';
 import { type BudgetHolder, MemoryBudget } from '@lockstep/listener';
-import { countWork, WORK } from '@lockstep/model/internal';
+import { countWork, WORK } from '@lockstep/model';
 import type { Reply } from '../wire/call.ts';
 import type { HttpCall } from './connection.ts';
 

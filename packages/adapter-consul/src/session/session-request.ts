@@ -1,4 +1,4 @@
-import { millisecondsOf, parseGoDuration } from '@lockstep/model/internal';
+import { millisecondsOf, parseGoDuration } from '@lockstep/model';
 import type { NewSession } from '../procedures/sessions.ts';
 import { memberOf } from '../state/machines.ts';
 import { RequestError } from '../wire/errors.ts';

@@ -1,8 +1,7 @@
-import { type ByteString, NO_LEASE, type Random } from '@lockstep/model';
-import { changesMs, SINCE } from '@lockstep/model/internal';
+import { type ByteString, changesMs, NO_LEASE, type Random, SINCE } from '@lockstep/model';
 import { readIndex } from '@lockstep/replica';
 import type { LiveRecord, StateReader, StateView } from '@lockstep/state-machine';
-import { isInherited } from '@lockstep/state-machine/internal';
+import { isInherited } from '@lockstep/state-machine';
 import type { Listing } from '../local/prefix-scans.ts';
 import {
   type CreateResult,

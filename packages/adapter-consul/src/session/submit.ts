@@ -1,8 +1,8 @@
 import type { LockstepError, Principal } from '@lockstep/model';
-import { changesMs, countWork, SINCE, WORK } from '@lockstep/model/internal';
+import { changesMs, countWork, SINCE, WORK } from '@lockstep/model';
 import type { Caller, CommandWaiter, Estimate } from '@lockstep/replica';
 import type { CommandOutcome } from '@lockstep/state-machine';
-import { keysAtMost } from '@lockstep/state-machine/internal';
+import { keysAtMost } from '@lockstep/state-machine';
 import { TENANT_FULL } from '@lockstep/tenants';
 import { encodeTxn, type TxnResult } from '../procedures/txn.ts';
 import { ENTRIES } from '../state/keyspaces.ts';

@@ -1,7 +1,13 @@
-import { ascending, type ByteString, copyBytes, equalBytes, type Revision } from '@lockstep/model';
-import { SINCE } from '@lockstep/model/internal';
+import {
+  ascending,
+  type ByteString,
+  copyBytes,
+  equalBytes,
+  type Revision,
+  SINCE,
+} from '@lockstep/model';
 import type { StateReader, Transaction } from '@lockstep/state-machine';
-import { confirmKey } from '@lockstep/state-machine/internal';
+import { confirmKey } from '@lockstep/state-machine';
 import type { Tenant } from '@lockstep/tenants';
 import { deleteEntries, putEntry } from './entry-writes.ts';
 import { pairsUnder } from './indexes.ts';

@@ -1,12 +1,7 @@
 import type { ByteString } from '@lockstep/model';
-import { SINCE } from '@lockstep/model/internal';
+import { SINCE } from '@lockstep/model';
 import type { Transaction } from '@lockstep/state-machine';
-import {
-  boundsShares,
-  cacheBytesMax,
-  keyspaceMemory,
-  notePressure,
-} from '@lockstep/state-machine/internal';
+import { boundsShares, cacheBytesMax, keyspaceMemory, notePressure } from '@lockstep/state-machine';
 import { tenantOf } from '@lockstep/tenants';
 import { FORGOTTEN } from './indexes.ts';
 import { DELETED_PREFIXES, ENTRIES, type Entry, SESSIONS, TOMBSTONES } from './keyspaces.ts';

@@ -7,9 +7,9 @@ import {
   type LeaseHandle,
   type LeaseKind,
   type Revision,
+  SINCE,
   UnknownFormatError,
 } from '@lockstep/model';
-import { SINCE } from '@lockstep/model/internal';
 import type {
   KeyspaceDefinition,
   LiveRecord,

@@ -2,7 +2,7 @@
 // replaced by their common prefix. The result is replicated, so any change needs a feature level.
 import type { ByteString, Revision } from '@lockstep/model';
 import type { KeyspaceDefinition, Transaction } from '@lockstep/state-machine';
-import { MEMORY_COST } from '@lockstep/state-machine/internal';
+import { MEMORY_COST } from '@lockstep/state-machine';
 import { hasKeysUnder } from './indexes.ts';
 import { DELETED_PREFIX_BYTES_MAX, DELETED_PREFIXES, TOMBSTONES } from './keyspaces.ts';
 

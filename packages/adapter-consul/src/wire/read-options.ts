@@ -1,4 +1,4 @@
-import { millisecondsOf, parseGoDuration } from '@lockstep/model/internal';
+import { millisecondsOf, parseGoDuration } from '@lockstep/model';
 import type { Query } from './call.ts';
 import { RequestError } from './errors.ts';
 import { quoted, textOf } from './json.ts';

@@ -1,6 +1,6 @@
 import type { Socket } from 'node:net';
-import { clientOn, countRefusal } from '@lockstep/listener/internal';
-import { BufferView, NONE, withItem } from '@lockstep/model/internal';
+import { clientOn, countRefusal } from '@lockstep/listener';
+import { BufferView, NONE, withItem } from '@lockstep/model';
 import { HTTP2_LIMITS } from './limits.ts';
 import { WINDOW_BYTES_FIRST } from './protocol.ts';
 import { type Sender, Senders } from './senders.ts';

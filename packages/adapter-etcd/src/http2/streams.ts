@@ -1,4 +1,4 @@
-import { clientOn, countRefusal } from '@lockstep/listener/internal';
+import { clientOn, countRefusal } from '@lockstep/listener';
 import { Allowance } from './allowance.ts';
 import { type Headers, isRequest } from './header-reader.ts';
 import { HTTP2_LIMITS } from './limits.ts';

@@ -1,6 +1,6 @@
 import type { Clock, Revision, Timer } from '@lockstep/model';
 import type { CommandWaiter, Replica } from '@lockstep/replica';
-import { oldBytesPerFreeByte } from '@lockstep/state-machine/internal';
+import { oldBytesPerFreeByte } from '@lockstep/state-machine';
 import { encodeAutoCompact } from '../procedures/compact.ts';
 import { ETCD } from '../state/keyspace.ts';
 import { autoCompactionPeriod, autoCompactionRevisions } from '../state/options.ts';

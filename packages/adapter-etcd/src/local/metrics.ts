@@ -1,5 +1,5 @@
 import type { Replica } from '@lockstep/replica';
-import { liveBytesMax } from '@lockstep/state-machine/internal';
+import { liveBytesMax } from '@lockstep/state-machine';
 import { ETCD } from '../state/keyspace.ts';
 import * as api from '../wire/api.ts';
 import type { Rpc } from '../wire/rpc.ts';

@@ -2,11 +2,11 @@ import type { Audit, IsProtected, StartGate } from '@lockstep/listener';
 import {
   ANONYMOUS,
   BinaryWriter,
+  countLate,
   type LeaseHandle,
   LIMITS,
   writeCommandHead,
 } from '@lockstep/model';
-import { countLate } from '@lockstep/model/internal';
 import {
   type Clients,
   type Connection,

@@ -5,9 +5,13 @@
 // its database has everything in its log. So any majority that agrees has every acknowledged write.
 import { createHash } from 'node:crypto';
 import type { Revision } from '@lockstep/model';
-import { SINCE } from '@lockstep/model/internal';
-import { encodeInitialFeatureLevel, type StateView } from '@lockstep/state-machine';
-import { encodeImportHistory, type ImportedVersion } from '@lockstep/state-machine/internal';
+import { SINCE } from '@lockstep/model';
+import {
+  encodeImportHistory,
+  encodeInitialFeatureLevel,
+  type ImportedVersion,
+  type StateView,
+} from '@lockstep/state-machine';
 import { authRecords } from '../backup/auth-buckets.ts';
 import type { BoltReader } from '../backup/bolt-reader.ts';
 import { TENANTS_BUCKET } from '../backup/etcd-buckets.ts';

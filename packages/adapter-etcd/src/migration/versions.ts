@@ -1,6 +1,6 @@
 // The versions of all keys in an etcd database, and which of them a compaction would keep.
 import { type ByteString, type Revision, toByteString } from '@lockstep/model';
-import { RECORD_OVERHEAD_BYTES } from '@lockstep/state-machine/internal';
+import { RECORD_OVERHEAD_BYTES } from '@lockstep/state-machine';
 import type { BoltReader, BoltRow } from '../backup/bolt-reader.ts';
 import {
   checkVersion,

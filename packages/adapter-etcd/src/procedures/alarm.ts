@@ -1,5 +1,5 @@
 import type { BinaryReader, BinaryWriter } from '@lockstep/model';
-import { SINCE } from '@lockstep/model/internal';
+import { SINCE } from '@lockstep/model';
 import type { Procedure, StateReader } from '@lockstep/state-machine';
 import { type AlarmMember, AlarmType } from '../gen/rpc.ts';
 import { ALARMS, alarmKey } from '../state/alarms.ts';

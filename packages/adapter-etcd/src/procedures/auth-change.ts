@@ -1,5 +1,5 @@
 import type { BinaryReader, Principal } from '@lockstep/model';
-import { SINCE } from '@lockstep/model/internal';
+import { SINCE } from '@lockstep/model';
 import type { Procedure, Transaction } from '@lockstep/state-machine';
 import { AUTH, accessOf, authOf, TOKENS, userOf } from '../state/auth/keyspaces.ts';
 import { type AuthSettings, ROOT, SETTINGS_KEY } from '../state/auth/records.ts';

@@ -4,9 +4,9 @@ import {
   type ByteString,
   type Index,
   type Principal,
+  SINCE,
   writeCommandHead,
 } from '@lockstep/model';
-import { SINCE } from '@lockstep/model/internal';
 import type { Procedure } from '@lockstep/state-machine';
 import { authOf, TOKENS } from '../state/auth/keyspaces.ts';
 import { MEMBER } from '../state/auth/records.ts';

@@ -1,7 +1,6 @@
-import { type BinaryReader, BinaryWriter, probe, writeCommandHead } from '@lockstep/model';
-import { SINCE } from '@lockstep/model/internal';
+import { type BinaryReader, BinaryWriter, probe, SINCE, writeCommandHead } from '@lockstep/model';
 import type { Procedure } from '@lockstep/state-machine';
-import { compactAutomatically } from '@lockstep/state-machine/internal';
+import { compactAutomatically } from '@lockstep/state-machine';
 import { accessOf } from '../state/auth/keyspaces.ts';
 import { MEMBER } from '../state/auth/records.ts';
 import { ETCD } from '../state/keyspace.ts';

@@ -1,6 +1,6 @@
 import type { ByteString } from '@lockstep/model';
 import type { Procedure, Transaction } from '@lockstep/state-machine';
-import { confirmKey } from '@lockstep/state-machine/internal';
+import { confirmKey } from '@lockstep/state-machine';
 import { accessOf } from '../state/auth/keyspaces.ts';
 import { refuseDelete } from '../state/auth/operation-access.ts';
 import { ETCD, type EtcdRecord } from '../state/keyspace.ts';

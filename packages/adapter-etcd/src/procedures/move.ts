@@ -1,6 +1,5 @@
 // What a cluster needs that is restored from the data directories of etcd's members.
-import { BinaryWriter, type ByteString, writeCommandHead } from '@lockstep/model';
-import { SINCE } from '@lockstep/model/internal';
+import { BinaryWriter, type ByteString, SINCE, writeCommandHead } from '@lockstep/model';
 import type { Procedure, StateView } from '@lockstep/state-machine';
 import { AUTH, userOf, usersOf } from '../state/auth/keyspaces.ts';
 import { MEMBER, userKey } from '../state/auth/records.ts';

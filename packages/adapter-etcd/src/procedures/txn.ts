@@ -1,14 +1,13 @@
-import { type ByteString, invariant } from '@lockstep/model';
-import { countWork, SINCE } from '@lockstep/model/internal';
+import { type ByteString, countWork, invariant, SINCE } from '@lockstep/model';
 import {
   BudgetExceeded,
+  confirmKey,
   FENCED_WRITE,
   type Procedure,
   type StateReader,
   TRANSACTION_STEPS_OPTION,
   type Transaction,
 } from '@lockstep/state-machine';
-import { confirmKey } from '@lockstep/state-machine/internal';
 import type { Access } from '../state/auth/access.ts';
 import { accessOf } from '../state/auth/keyspaces.ts';
 import { refuseTxn } from '../state/auth/operation-access.ts';

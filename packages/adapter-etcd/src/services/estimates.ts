@@ -1,8 +1,8 @@
 // What a write will cost, by the keys in the ranges that it names.
-import { changesMs, WORK } from '@lockstep/model/internal';
+import { changesMs, WORK } from '@lockstep/model';
 import type { Estimate } from '@lockstep/replica';
 import type { StateReader } from '@lockstep/state-machine';
-import { keysAtMost } from '@lockstep/state-machine/internal';
+import { keysAtMost } from '@lockstep/state-machine';
 import type { TxnRequest } from '../gen/rpc.ts';
 import { ETCD } from '../state/keyspace.ts';
 import { COST } from '../state/work.ts';

@@ -2,7 +2,7 @@
 import { type Revision, sortSliced } from '@lockstep/model';
 import type { Replica } from '@lockstep/replica';
 import type { HistoryReference, StateReader } from '@lockstep/state-machine';
-import { undoneUntil } from '@lockstep/state-machine/internal';
+import { undoneUntil } from '@lockstep/state-machine';
 import { ETCD } from '../state/keyspace.ts';
 import type { RangeOperation } from '../state/operation.ts';
 import {

@@ -1,13 +1,12 @@
 import {
   type ByteString,
+  changesMs,
   type LeaseHandle,
   LeaseKind,
   mapSliced,
   type Sliced,
 } from '@lockstep/model';
-import { changesMs } from '@lockstep/model/internal';
-import { listLeaseKeys, listLeases, type StateView } from '@lockstep/state-machine';
-import { isInherited } from '@lockstep/state-machine/internal';
+import { isInherited, listLeaseKeys, listLeases, type StateView } from '@lockstep/state-machine';
 import {
   type LeaseGrantRequest,
   type LeaseGrantResponse,

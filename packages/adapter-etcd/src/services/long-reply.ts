@@ -3,7 +3,7 @@
 
 import { BinaryWriter, WireType } from '@bufbuild/protobuf/wire';
 import type { Sliced } from '@lockstep/model';
-import { countWork, WORK } from '@lockstep/model/internal';
+import { countWork, WORK } from '@lockstep/model';
 import {
   DeleteRangeResponse,
   RangeResponse,

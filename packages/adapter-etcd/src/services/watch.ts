@@ -1,6 +1,6 @@
 import type { Revision, Timer } from '@lockstep/model';
 import type { ChangeEvent } from '@lockstep/state-machine';
-import { undoneUntil } from '@lockstep/state-machine/internal';
+import { undoneUntil } from '@lockstep/state-machine';
 import type { Event } from '../gen/kv.ts';
 import type { WatchCreateRequest, WatchRequest, WatchResponse } from '../gen/rpc.ts';
 import type { EtcdServer } from '../local/server.ts';

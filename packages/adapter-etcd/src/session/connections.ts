@@ -1,7 +1,12 @@
 import type { Socket } from 'node:net';
-import { certificateNameOf, isAdministratorSocket } from '@lockstep/listener';
-import { httpBytesOf, learnTrust, mayReadProtocol } from '@lockstep/listener/internal';
-import { unmappedIp } from '@lockstep/model/internal';
+import {
+  certificateNameOf,
+  httpBytesOf,
+  isAdministratorSocket,
+  learnTrust,
+  mayReadProtocol,
+} from '@lockstep/listener';
+import { unmappedIp } from '@lockstep/model';
 import type { EtcdServer } from '../local/server.ts';
 import type { ClientConnection } from '../wire/connection.ts';
 

@@ -1,12 +1,14 @@
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';
-import { FOREIGN_ORIGIN, HttpRules, UNKNOWN_HOST } from '@lockstep/listener';
 import {
+  FOREIGN_ORIGIN,
   HTTP_HEADERS_MAX,
+  HttpRules,
   holdRequest,
   openResponsesOf,
   refuseInTurn,
-} from '@lockstep/listener/internal';
+  UNKNOWN_HOST,
+} from '@lockstep/listener';
 import { AggregatorRegistry } from 'prom-client';
 import type { EtcdServer } from '../local/server.ts';
 import { ALARM_NAMES, raisedAlarms } from '../state/alarms.ts';

@@ -1,4 +1,4 @@
-import { clientOn, countRefusal, type LimitName } from '@lockstep/listener/internal';
+import { clientOn, countRefusal, type LimitName } from '@lockstep/listener';
 import { type RpcError, rpcError } from '../wire/call.ts';
 
 const LIMITS = new Map<RpcError, LimitName>([

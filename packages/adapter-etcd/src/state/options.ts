@@ -1,4 +1,4 @@
-import { SINCE } from '@lockstep/model/internal';
+import { SINCE } from '@lockstep/model';
 import type { ClusterOption } from '@lockstep/state-machine';
 
 export const autoCompactionRevisions: ClusterOption<number> = {

@@ -1,5 +1,5 @@
 import type { ByteString } from '@lockstep/model';
-import { SINCE } from '@lockstep/model/internal';
+import { SINCE } from '@lockstep/model';
 import type { HistoryReference, StateReader } from '@lockstep/state-machine';
 import { isEmptyRange, type KeyRange, keyRange } from '../wire/key-range.ts';
 import { compareValues, ETCD, type EtcdRecord, type EtcdValue, valueLength } from './keyspace.ts';

@@ -1,4 +1,4 @@
-import { countWork } from '@lockstep/model/internal';
+import { countWork } from '@lockstep/model';
 import { BudgetExceeded } from '@lockstep/state-machine';
 
 /** Counts a transaction's work. `spend` throws BudgetExceeded over the limit. */

@@ -1,5 +1,5 @@
 import { BinaryReader, BinaryWriter } from '@bufbuild/protobuf/wire';
-import { asBuffer, BufferView } from '@lockstep/model/internal';
+import { asBuffer, BufferView } from '@lockstep/model';
 
 /** Encoder and decoder of one message, as ts-proto generates them. */
 export interface MessageCodec<T> {

@@ -1,5 +1,5 @@
 import type { ByteString } from '@lockstep/model';
-import { SINCE } from '@lockstep/model/internal';
+import { SINCE } from '@lockstep/model';
 import type { Tenant, Use } from '@lockstep/tenants';
 import type { CommandSpec, Denial } from '../state/command.ts';
 import { keysOf, type Resolve, WRAPPERS_MAX } from '../state/command-keys.ts';

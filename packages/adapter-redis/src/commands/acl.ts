@@ -1,5 +1,5 @@
 import type { ByteString } from '@lockstep/model';
-import { SINCE } from '@lockstep/model/internal';
+import { SINCE } from '@lockstep/model';
 import { isAbsentCategory, isAbsentName } from '../acl/absent-names.ts';
 import { Access } from '../acl/access.ts';
 import { isInCategory } from '../acl/categories.ts';

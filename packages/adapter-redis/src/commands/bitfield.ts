@@ -1,7 +1,7 @@
 // BITFIELD reads and writes integers of any width in a string. Bit 0 is the first byte's highest.
 
 import type { ByteString } from '@lockstep/model';
-import { SINCE } from '@lockstep/model/internal';
+import { SINCE } from '@lockstep/model';
 import type { CommandSpec, Execution, KeyUse } from '../state/command.ts';
 import { valueBytesMax } from '../state/request-limits.ts';
 import { getText, updateText } from '../values/access.ts';

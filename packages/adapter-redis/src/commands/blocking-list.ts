@@ -1,5 +1,5 @@
 import type { ByteString } from '@lockstep/model';
-import { SINCE } from '@lockstep/model/internal';
+import { SINCE } from '@lockstep/model';
 import type { CommandSpec, Execution } from '../state/command.ts';
 import type { Collection } from '../state/value.ts';
 import { getCollection } from '../values/access.ts';

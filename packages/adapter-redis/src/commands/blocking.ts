@@ -1,5 +1,4 @@
-import { BinaryReader, BinaryWriter, type ByteString, invariant } from '@lockstep/model';
-import { SINCE } from '@lockstep/model/internal';
+import { BinaryReader, BinaryWriter, type ByteString, invariant, SINCE } from '@lockstep/model';
 import type { Transaction, Waiter, WaiterKind } from '@lockstep/state-machine';
 import type { SessionCommand } from '../local/client-session.ts';
 import type { Category, DataCommand, Execution } from '../state/command.ts';

@@ -1,5 +1,5 @@
 import type { ByteString } from '@lockstep/model';
-import { SINCE } from '@lockstep/model/internal';
+import { SINCE } from '@lockstep/model';
 import type { SessionCommand } from '../local/client-session.ts';
 import { arityFits } from '../state/command.ts';
 import { unknownCommand, unknownSubcommand, wrongArity } from '../wire/errors.ts';

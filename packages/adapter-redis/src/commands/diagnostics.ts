@@ -1,5 +1,5 @@
 import type { ByteString } from '@lockstep/model';
-import { SINCE } from '@lockstep/model/internal';
+import { SINCE } from '@lockstep/model';
 import type { ClientSession, LocalCommand, SessionCommand } from '../local/client-session.ts';
 import type { CommandFlag, Execution } from '../state/command.ts';
 import { sizeOf, valueCodec } from '../state/value.ts';

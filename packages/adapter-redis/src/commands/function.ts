@@ -1,5 +1,5 @@
 import type { ByteString } from '@lockstep/model';
-import { SINCE } from '@lockstep/model/internal';
+import { SINCE } from '@lockstep/model';
 import type { SessionCommand } from '../local/client-session.ts';
 import { callFunction, readLibrary } from '../scripting/function-library.ts';
 import type { CommandFlag, DataCommand, Execution } from '../state/command.ts';

@@ -1,5 +1,4 @@
-import { type ByteString, distinctNames, NameMap } from '@lockstep/model';
-import { SINCE } from '@lockstep/model/internal';
+import { type ByteString, distinctNames, NameMap, SINCE } from '@lockstep/model';
 import { ownerAfterKey } from '../local/locks/removal.ts';
 import type { CommandSpec, Execution } from '../state/command.ts';
 import { bridgedValue, ownerAsText } from '../state/locks/bridge.ts';

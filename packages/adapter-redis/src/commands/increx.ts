@@ -1,5 +1,5 @@
 import type { ByteString } from '@lockstep/model';
-import { SINCE } from '@lockstep/model/internal';
+import { SINCE } from '@lockstep/model';
 import type { CommandSpec, Execution } from '../state/command.ts';
 import { deleteKey, getText, setExpiry, updateText } from '../values/access.ts';
 import { type ExpiryUnit, isExpiryUnit, positiveExpiry } from '../values/expiry.ts';

@@ -1,7 +1,7 @@
-import { limitRefusals } from '@lockstep/listener/internal';
+import { limitRefusals } from '@lockstep/listener';
 import type { ByteString } from '@lockstep/model';
 import type { StateReader } from '@lockstep/state-machine';
-import { liveBytesMax } from '@lockstep/state-machine/internal';
+import { liveBytesMax } from '@lockstep/state-machine';
 import { usageOf } from '@lockstep/tenants';
 import type { ClientSession, ServerContext } from '../local/client-session.ts';
 import { percentile } from '../local/command-log.ts';

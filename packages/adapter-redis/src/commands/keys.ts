@@ -1,6 +1,5 @@
-import { type ByteString, NO_LEASE } from '@lockstep/model';
-import { SINCE } from '@lockstep/model/internal';
-import { ALL_MEMBERS, mark } from '@lockstep/state-machine/internal';
+import { type ByteString, NO_LEASE, SINCE } from '@lockstep/model';
+import { ALL_MEMBERS, mark } from '@lockstep/state-machine';
 import { dropElements, duplicateElements, elementKeyspaces } from '../state/collections.ts';
 import type { CommandSpec, DataCommand, Execution } from '../state/command.ts';
 import { databaseFrom, databasesFrom, keyspaceOf } from '../state/keyspaces.ts';

@@ -1,5 +1,5 @@
 import type { ByteString } from '@lockstep/model';
-import { SINCE } from '@lockstep/model/internal';
+import { SINCE } from '@lockstep/model';
 import type { CommandSpec, Execution } from '../state/command.ts';
 import { CommandError, SYNTAX_ERROR } from '../wire/errors.ts';
 import { clampInteger, requireInteger } from '../wire/integer.ts';

@@ -1,7 +1,6 @@
 import type { ByteString } from '@lockstep/model';
-import { formatBytes } from '@lockstep/model/internal';
-import { hasStrictBindings, lockPlaceAt } from '@lockstep/state-machine';
-import { boundsShares } from '@lockstep/state-machine/internal';
+import { formatBytes } from '@lockstep/model';
+import { boundsShares, hasStrictBindings, lockPlaceAt } from '@lockstep/state-machine';
 import type { ClientSession, LocalCommand, SessionCommand } from '../local/client-session.ts';
 import type { PubSub, SubscriptionKind } from '../local/pubsub.ts';
 import type { Execution, TenantRule } from '../state/command.ts';

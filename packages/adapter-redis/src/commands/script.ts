@@ -1,7 +1,7 @@
 import type { ByteString } from '@lockstep/model';
-import { SINCE } from '@lockstep/model/internal';
+import { SINCE } from '@lockstep/model';
 import type { StateReader, Transaction } from '@lockstep/state-machine';
-import { cacheBytesMax, notePressure } from '@lockstep/state-machine/internal';
+import { cacheBytesMax, notePressure } from '@lockstep/state-machine';
 import type { SessionCommand } from '../local/client-session.ts';
 import { ownerAfterKeys } from '../local/locks/removal.ts';
 import { runScript, scripts } from '../scripting/lua.ts';

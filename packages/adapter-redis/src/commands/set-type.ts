@@ -1,5 +1,4 @@
-import { type ByteString, distinctNames, NameMap } from '@lockstep/model';
-import { SINCE } from '@lockstep/model/internal';
+import { type ByteString, distinctNames, NameMap, SINCE } from '@lockstep/model';
 import type { CommandSpec, Execution } from '../state/command.ts';
 import { type Collection, type Element, sizeOf } from '../state/value.ts';
 import { getCollection } from '../values/access.ts';

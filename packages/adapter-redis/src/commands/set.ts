@@ -1,5 +1,5 @@
 import type { ByteString } from '@lockstep/model';
-import { SINCE } from '@lockstep/model/internal';
+import { SINCE } from '@lockstep/model';
 import { ownerAfterKey } from '../local/locks/removal.ts';
 import type { CommandSpec, Execution } from '../state/command.ts';
 import { admitToken, keyFence, parseToken } from '../state/fence.ts';

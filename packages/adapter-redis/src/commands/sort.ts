@@ -1,5 +1,5 @@
 import type { ByteString } from '@lockstep/model';
-import { SINCE } from '@lockstep/model/internal';
+import { SINCE } from '@lockstep/model';
 import { spendOnSorting } from '../state/collections.ts';
 import type { CommandSpec, Execution } from '../state/command.ts';
 import { keyspaceOf } from '../state/keyspaces.ts';

@@ -1,5 +1,4 @@
-import { type ByteString, NameMap } from '@lockstep/model';
-import { SINCE } from '@lockstep/model/internal';
+import { type ByteString, NameMap, SINCE } from '@lockstep/model';
 import { spendOnSorting } from '../state/collections.ts';
 import type { CommandSpec, DataCommand, Execution } from '../state/command.ts';
 import { comesBefore } from '../state/score-order.ts';

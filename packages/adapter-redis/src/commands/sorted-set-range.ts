@@ -1,5 +1,5 @@
 import type { ByteString } from '@lockstep/model';
-import { SINCE } from '@lockstep/model/internal';
+import { SINCE } from '@lockstep/model';
 import { spendOnRange } from '../state/collections.ts';
 import type { CommandSpec, DataCommand, Execution } from '../state/command.ts';
 import type { Sizes } from '../state/extent.ts';

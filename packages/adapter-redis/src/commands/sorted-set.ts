@@ -1,5 +1,4 @@
-import { type ByteString, distinctNames, NameMap } from '@lockstep/model';
-import { SINCE } from '@lockstep/model/internal';
+import { type ByteString, distinctNames, NameMap, SINCE } from '@lockstep/model';
 import { readSteps } from '../state/collections.ts';
 import type { CommandSpec, Execution } from '../state/command.ts';
 import { comesBefore } from '../state/score-order.ts';

@@ -1,5 +1,11 @@
-import { type ByteString, copyBytes, fromByteString, NameMap, toByteString } from '@lockstep/model';
-import { SINCE } from '@lockstep/model/internal';
+import {
+  type ByteString,
+  copyBytes,
+  fromByteString,
+  NameMap,
+  SINCE,
+  toByteString,
+} from '@lockstep/model';
 import type { Transaction, Waiter, WaiterKind } from '@lockstep/state-machine';
 import type { CommandSpec, Execution } from '../state/command.ts';
 import { databaseOf, keyspaceOf } from '../state/keyspaces.ts';

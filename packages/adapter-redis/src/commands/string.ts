@@ -1,5 +1,5 @@
 import type { ByteString } from '@lockstep/model';
-import { SINCE } from '@lockstep/model/internal';
+import { SINCE } from '@lockstep/model';
 import type { CommandSpec, DataCommand, Execution, KeyUse } from '../state/command.ts';
 import { bridgedOwner, bridgedValue, ownerAsText } from '../state/locks/bridge.ts';
 import { valueBytesMax } from '../state/request-limits.ts';

@@ -1,5 +1,5 @@
 import type { ByteString } from '@lockstep/model';
-import { SINCE } from '@lockstep/model/internal';
+import { SINCE } from '@lockstep/model';
 import type { Transaction } from '@lockstep/state-machine';
 import { tenantsOf } from '@lockstep/tenants';
 import { dropElements, duplicateElements } from '../state/collections.ts';

@@ -1,4 +1,4 @@
-import { clientOn, countRefusal } from '@lockstep/listener/internal';
+import { clientOn, countRefusal } from '@lockstep/listener';
 import { Matcher } from '../wire/glob.ts';
 
 interface Listener {

@@ -1,7 +1,6 @@
 // Which member the Sentinel ports name. As in Redis, a healthy master stays: at each switch,
 // Redisson resends its unanswered commands, and an acquire that is applied twice is never released.
-import { type MemberId, NO_MEMBER, utf8Bytes, utf8Text } from '@lockstep/model';
-import { SINCE } from '@lockstep/model/internal';
+import { type MemberId, NO_MEMBER, SINCE, utf8Bytes, utf8Text } from '@lockstep/model';
 import type { ReplicaStatus } from '@lockstep/replica';
 import { ELECTION_TIMEOUT_OPTION } from '@lockstep/state-machine';
 import type { ServerContext } from './client-session.ts';

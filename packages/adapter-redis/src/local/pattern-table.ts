@@ -1,4 +1,4 @@
-import { clientOn, countRefusal } from '@lockstep/listener/internal';
+import { clientOn, countRefusal } from '@lockstep/listener';
 import type { ByteString } from '@lockstep/model';
 import { Matcher } from '../wire/glob.ts';
 import type { PushReply } from '../wire/reply.ts';

@@ -1,5 +1,5 @@
 import type { Clock } from '@lockstep/model';
-import { CUT_OFF_ELECTIONS } from '@lockstep/model/internal';
+import { CUT_OFF_ELECTIONS } from '@lockstep/model';
 import { hasJoined, type QuorumLoss, quorumLossOf, type Replica } from '@lockstep/replica';
 import { ELECTION_TIMEOUT_OPTION } from '@lockstep/state-machine';
 

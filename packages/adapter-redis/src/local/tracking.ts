@@ -1,5 +1,4 @@
-import { type ByteString, NameMap } from '@lockstep/model';
-import { bisect } from '@lockstep/model/internal';
+import { type ByteString, bisect, NameMap } from '@lockstep/model';
 import type { Reply } from '../wire/reply.ts';
 import type { ClientSession } from './client-session.ts';
 

@@ -1,5 +1,4 @@
-import { type ByteString, NameMap } from '@lockstep/model';
-import { SINCE } from '@lockstep/model/internal';
+import { type ByteString, NameMap, SINCE } from '@lockstep/model';
 import { readIndex } from '@lockstep/replica';
 import { encodeReleaseWaiter } from '@lockstep/state-machine';
 import { ABSENT_KEYS_MAX, encodeWatchAbsent } from '../state/absent-watch.ts';

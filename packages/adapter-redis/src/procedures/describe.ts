@@ -1,5 +1,5 @@
 import type { ByteString } from '@lockstep/model';
-import { FEATURE_LEVEL } from '@lockstep/model/internal';
+import { FEATURE_LEVEL } from '@lockstep/model';
 import { resolveCommand } from '../commands/command-table.ts';
 import { keysOf, type Resolve } from '../state/command-keys.ts';
 import type { QueuedCommand } from './queued-commands.ts';

@@ -5,12 +5,12 @@ import {
   BinaryWriter,
   type ByteString,
   decodeCommand,
+  noteProgress,
   type Principal,
   ProcedureFamily,
   type Token,
   writeCommandHead,
 } from '@lockstep/model';
-import { noteProgress } from '@lockstep/model/internal';
 import type { ClientIdentity } from '../state/command.ts';
 import type { WatchedKey } from '../state/watched-key.ts';
 import type { Request } from '../wire/codec.ts';

@@ -2,18 +2,20 @@ import { type Allowance, DEFAULT_BUDGET } from '@lockstep/lua';
 import {
   type ByteString,
   type ClusterTimeMs,
+  countWork,
   LIMITS,
+  noteProgress,
   type Principal,
+  SINCE,
   type WallTimeMs,
 } from '@lockstep/model';
-import { countWork, noteProgress, SINCE } from '@lockstep/model/internal';
 import {
   BudgetExceeded,
+  OutOfSpace,
   type StateReader,
   TRANSACTION_STEPS_OPTION,
   type Transaction,
 } from '@lockstep/state-machine';
-import { OutOfSpace } from '@lockstep/state-machine/internal';
 import { type Tenant, tenantOf } from '@lockstep/tenants';
 import { noPermission, type Permissions } from '../acl/access.ts';
 import { isProbeWrite } from '../acl/tenant-access.ts';

@@ -4,13 +4,13 @@ import {
   BinaryWriter,
   type ByteString,
   ProcedureFamily,
+  SINCE,
   UnknownFormatError,
   utf8Bytes,
   utf8Text,
   whole,
   writeCommandHead,
 } from '@lockstep/model';
-import { SINCE } from '@lockstep/model/internal';
 import {
   bindingsOf,
   type Procedure,

@@ -1,7 +1,12 @@
 // Strings and small hashes can be restored. Of other types, only the fact of a change is recorded.
 
-import { BinaryWriter, type ByteString, fromByteString, toByteString } from '@lockstep/model';
-import { SINCE } from '@lockstep/model/internal';
+import {
+  BinaryWriter,
+  type ByteString,
+  fromByteString,
+  SINCE,
+  toByteString,
+} from '@lockstep/model';
 import type { Settings, SettingWrite } from '@lockstep/replica';
 import type { SettingReader } from '@lockstep/state-machine';
 import { lockPlaceAt } from '@lockstep/state-machine';

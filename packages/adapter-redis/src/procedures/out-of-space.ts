@@ -1,5 +1,5 @@
 import type { ByteString } from '@lockstep/model';
-import { SINCE } from '@lockstep/model/internal';
+import { SINCE } from '@lockstep/model';
 import type { StateReader } from '@lockstep/state-machine';
 import type { CommandSpec } from '../state/command.ts';
 import { keyspaceOf } from '../state/keyspaces.ts';

@@ -1,9 +1,9 @@
 // The commands whose whole effect is to replace values, whatever was there. If such a command is
 // late and gives way to another one, the later commands of its connection are still applied.
 import type { ByteString } from '@lockstep/model';
-import { SINCE } from '@lockstep/model/internal';
+import { SINCE } from '@lockstep/model';
 import type { Transaction } from '@lockstep/state-machine';
-import { markOverwrite } from '@lockstep/state-machine/internal';
+import { markOverwrite } from '@lockstep/state-machine';
 import { keyspaceOf } from '../state/keyspaces.ts';
 import { isExpiryUnit } from '../values/expiry.ts';
 import { keyword } from '../wire/keyword.ts';

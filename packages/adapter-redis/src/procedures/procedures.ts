@@ -1,6 +1,5 @@
 import { DEFAULT_BUDGET } from '@lockstep/lua';
-import { LeaseKind } from '@lockstep/model';
-import { SINCE } from '@lockstep/model/internal';
+import { LeaseKind, SINCE } from '@lockstep/model';
 import {
   type Extension,
   FENCED_WRITE,

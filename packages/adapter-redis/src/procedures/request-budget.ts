@@ -8,7 +8,7 @@
 // - Each script. In `MULTI, SADD …, EVAL "while true do end", EXEC`, the SADD may write 200,000
 //   members, and the loop is still stopped as soon as it would be alone.
 // - The bytes that all commands read and write, because their price bounds the request's memory.
-import { SINCE } from '@lockstep/model/internal';
+import { SINCE } from '@lockstep/model';
 import {
   BudgetExceeded,
   type StateReader,

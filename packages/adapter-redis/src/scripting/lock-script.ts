@@ -1,5 +1,4 @@
-import { type ByteString, invariant } from '@lockstep/model';
-import { SINCE } from '@lockstep/model/internal';
+import { type ByteString, invariant, SINCE } from '@lockstep/model';
 import type { CommandSpec, Execution } from '../state/command.ts';
 import { lockOfVirtualKey } from '../state/virtual-token.ts';
 import { isError, type Reply } from '../wire/reply.ts';

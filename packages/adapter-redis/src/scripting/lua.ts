@@ -13,8 +13,7 @@ import {
   makeLibrary,
   run,
 } from '@lockstep/lua';
-import { invariant } from '@lockstep/model';
-import { countWork, SINCE, WORK } from '@lockstep/model/internal';
+import { countWork, invariant, SINCE, WORK } from '@lockstep/model';
 import { BudgetExceeded } from '@lockstep/state-machine';
 import type { Denial } from '../state/command.ts';
 import { type CommandSpec, type Execution, hasFlag } from '../state/command.ts';

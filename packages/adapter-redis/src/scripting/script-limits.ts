@@ -1,6 +1,6 @@
 import type { Meter } from '@lockstep/lua';
 import type { ByteString } from '@lockstep/model';
-import { SINCE } from '@lockstep/model/internal';
+import { SINCE } from '@lockstep/model';
 import { TRANSACTION_STEPS_OPTION } from '@lockstep/state-machine';
 import { type CommandSpec, type Execution, hasFlag } from '../state/command.ts';
 import { WRAPPERS_MAX } from '../state/command-keys.ts';

@@ -1,6 +1,6 @@
 import { type Allowance, LuaBudgetError, type Meter } from '@lockstep/lua';
 import type { ByteString } from '@lockstep/model';
-import { SINCE } from '@lockstep/model/internal';
+import { SINCE } from '@lockstep/model';
 import { TRANSACTION_STEPS_OPTION } from '@lockstep/state-machine';
 import type { Execution } from '../state/command.ts';
 import { type ErrorReply, error } from '../wire/reply.ts';

@@ -1,6 +1,6 @@
 import { ADMINISTRATION_REFUSED, mayAdminister } from '@lockstep/listener';
 import type { ByteString } from '@lockstep/model';
-import { SINCE } from '@lockstep/model/internal';
+import { SINCE } from '@lockstep/model';
 import { DEFAULT_NAME, usersOf } from '../acl/user-table.ts';
 import { resolveCommand } from '../commands/command-table.ts';
 import type { ClientSession, SessionCommand } from '../local/client-session.ts';

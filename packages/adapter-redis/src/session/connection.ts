@@ -1,5 +1,5 @@
 import type { Consumer } from '@lockstep/listener';
-import { clientOn } from '@lockstep/listener/internal';
+import { clientOn } from '@lockstep/listener';
 import type { Connection } from '@lockstep/replica';
 import type { ClientSession } from '../local/client-session.ts';
 import { connectionLease } from '../state/lock-session.ts';

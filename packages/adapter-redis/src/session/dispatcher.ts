@@ -1,5 +1,13 @@
-import { type ByteString, LIMITS, LockstepError } from '@lockstep/model';
-import { countLate, countWork, LATE_MS, SINCE, WORK } from '@lockstep/model/internal';
+import {
+  type ByteString,
+  countLate,
+  countWork,
+  LATE_MS,
+  LIMITS,
+  LockstepError,
+  SINCE,
+  WORK,
+} from '@lockstep/model';
 import { readIndex } from '@lockstep/replica';
 import type { CommandOutcome } from '@lockstep/state-machine';
 import { MEMBER } from '../acl/user-table.ts';

@@ -1,4 +1,4 @@
-import { noteProgress, SINCE } from '@lockstep/model/internal';
+import { noteProgress, SINCE } from '@lockstep/model';
 import { permissionLost } from '../acl/access.ts';
 import { auth, hello, select } from '../commands/connection.ts';
 import { guard } from '../commands/fencing.ts';

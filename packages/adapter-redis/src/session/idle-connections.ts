@@ -1,5 +1,4 @@
-import { LeaseKind } from '@lockstep/model';
-import { SINCE } from '@lockstep/model/internal';
+import { LeaseKind, SINCE } from '@lockstep/model';
 import type { StateView } from '@lockstep/state-machine';
 import type { ClientSession, ServerContext } from '../local/client-session.ts';
 import { isForwarding } from '../state/forwarding.ts';

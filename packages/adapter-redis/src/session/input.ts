@@ -1,4 +1,4 @@
-import { countRefusal } from '@lockstep/listener/internal';
+import { countRefusal } from '@lockstep/listener';
 import { LIMITS } from '@lockstep/model';
 import type { Estimate } from '@lockstep/replica';
 import type { ClientSession } from '../local/client-session.ts';

@@ -2,7 +2,7 @@
 // clients' commands pass between them. The state machine's command-parts.ts joins the parts.
 import { type Clock, LockstepError } from '@lockstep/model';
 import type { Estimate, Flow, Replica } from '@lockstep/replica';
-import { encodePart } from '@lockstep/state-machine/internal';
+import { encodePart } from '@lockstep/state-machine';
 import { partBytesMax } from '../state/request-limits.ts';
 import type { LoggedCall } from './call.ts';
 import { PartSize } from './part-size.ts';

@@ -1,4 +1,4 @@
-import type { LimitName } from '@lockstep/listener/internal';
+import type { LimitName } from '@lockstep/listener';
 import type { ByteString } from '@lockstep/model';
 import type { StateReader } from '@lockstep/state-machine';
 import { lockQueueMax } from '../state/keyspaces.ts';

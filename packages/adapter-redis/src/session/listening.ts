@@ -8,7 +8,7 @@
 // whether or not their replies are written. Behind `SET`, it runs while that `SET` is applied: a
 // turn of the scheduler would come after the next command of the log.
 import type { ByteString } from '@lockstep/model';
-import { countWork, WORK } from '@lockstep/model/internal';
+import { countWork, WORK } from '@lockstep/model';
 import type { ClientSession, SessionCommand } from '../local/client-session.ts';
 import type { Request } from '../wire/codec.ts';
 import { type Reply, replyBytes } from '../wire/reply.ts';

@@ -1,4 +1,4 @@
-import { noteProgress } from '@lockstep/model/internal';
+import { noteProgress } from '@lockstep/model';
 import { resolveCommand } from '../commands/command-table.ts';
 import type { ClientSession, ServerContext } from '../local/client-session.ts';
 import { commandWords } from '../procedures/encoding.ts';

@@ -11,14 +11,15 @@
 //   resend whatever has no reply, and Cluster clients repeat whatever got CLUSTERDOWN.
 // - A command that others follow is not undone just because it takes a lock. The model's
 //   late/rules.ts has that rule.
-import { type ErrorCode, probe } from '@lockstep/model';
 import {
   ARRIVAL_RESOLUTION_MS,
   type Arrival,
   BACKLOG_MS_MAX,
+  type ErrorCode,
   POLL_MS,
+  probe,
   SINCE,
-} from '@lockstep/model/internal';
+} from '@lockstep/model';
 import type { ClientSession } from '../local/client-session.ts';
 import type { RequestParser } from '../wire/codec.ts';
 import { OUTCOME_UNKNOWN } from '../wire/errors.ts';

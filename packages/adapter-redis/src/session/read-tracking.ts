@@ -1,5 +1,5 @@
 import type { ByteString } from '@lockstep/model';
-import { SINCE } from '@lockstep/model/internal';
+import { SINCE } from '@lockstep/model';
 import type { ClientSession, SessionCommand } from '../local/client-session.ts';
 import { remembersReads, type TrackingMode } from '../local/tracking.ts';
 import type { ExecutionOptions } from '../procedures/execution.ts';

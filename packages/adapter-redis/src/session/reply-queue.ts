@@ -1,5 +1,4 @@
-import { type Clock, LIMITS, type Scheduler } from '@lockstep/model';
-import { countWork, WORK } from '@lockstep/model/internal';
+import { type Clock, countWork, LIMITS, type Scheduler, WORK } from '@lockstep/model';
 import type { Flow } from '@lockstep/replica';
 import type { BufferSizes, ServerStatistics } from '../local/client-session.ts';
 import { OUTCOME_UNKNOWN } from '../wire/errors.ts';

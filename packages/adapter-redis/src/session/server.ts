@@ -1,18 +1,19 @@
-import { type Audit, Backlogs, type IsProtected } from '@lockstep/listener';
-import { countRefusal } from '@lockstep/listener/internal';
+import { type Audit, Backlogs, countRefusal, type IsProtected } from '@lockstep/listener';
 import {
   BinaryFormatError,
   BinaryWriter,
   type ByteString,
   type Clock,
+  every,
   type Incarnation,
+  LATE_MS,
   type MemberId,
+  noteProgress,
   type Random,
   type Scheduler,
   type Sequence,
   type Timer,
 } from '@lockstep/model';
-import { every, LATE_MS, noteProgress } from '@lockstep/model/internal';
 import {
   type ClientCounts,
   type Clients,

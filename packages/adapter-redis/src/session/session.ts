@@ -1,7 +1,14 @@
 import type { Consumer } from '@lockstep/listener';
-import { countRefusal } from '@lockstep/listener/internal';
-import { type ByteString, LIMITS, type Principal, type Timer } from '@lockstep/model';
-import { countLate, noteProgress, SINCE } from '@lockstep/model/internal';
+import { countRefusal } from '@lockstep/listener';
+import {
+  type ByteString,
+  countLate,
+  LIMITS,
+  noteProgress,
+  type Principal,
+  SINCE,
+  type Timer,
+} from '@lockstep/model';
 import type { Estimate, Flow } from '@lockstep/replica';
 import { type Tenant, tenantOf } from '@lockstep/tenants';
 import { describeClient } from '../commands/client.ts';

@@ -1,5 +1,5 @@
 import type { ByteString, Incarnation, Scheduler } from '@lockstep/model';
-import { SINCE } from '@lockstep/model/internal';
+import { SINCE } from '@lockstep/model';
 import type { ReadIndexWaiter } from '@lockstep/replica';
 import { readIndex } from '@lockstep/replica';
 import { describeClient } from '../commands/client.ts';

@@ -1,5 +1,10 @@
-import { BinaryWriter, type Principal, ProcedureFamily, writeCommandHead } from '@lockstep/model';
-import { SINCE } from '@lockstep/model/internal';
+import {
+  BinaryWriter,
+  type Principal,
+  ProcedureFamily,
+  SINCE,
+  writeCommandHead,
+} from '@lockstep/model';
 import type { Procedure, Waiter, WaiterKind } from '@lockstep/state-machine';
 import { keyspaceOf } from './keyspaces.ts';
 import type { WatchedKey } from './watched-key.ts';

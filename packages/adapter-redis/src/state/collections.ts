@@ -1,5 +1,5 @@
 import type { BinaryReader, BinaryWriter, ByteString } from '@lockstep/model';
-import { countWork, SINCE, takeWork, WORK } from '@lockstep/model/internal';
+import { countWork, SINCE, takeWork, WORK } from '@lockstep/model';
 import {
   type KeyspaceDefinition,
   RECORD_OVERHEAD_BYTES,

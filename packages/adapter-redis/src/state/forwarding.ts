@@ -1,6 +1,12 @@
 // The replicated state of a move from an old Redis. See docs/decisions/0021-redis-cut-over.md.
-import { type MemberId, UnknownFormatError, utf8Bytes, utf8Text, whole } from '@lockstep/model';
-import { SINCE } from '@lockstep/model/internal';
+import {
+  type MemberId,
+  SINCE,
+  UnknownFormatError,
+  utf8Bytes,
+  utf8Text,
+  whole,
+} from '@lockstep/model';
 import type { KeyspaceDefinition, StateReader } from '@lockstep/state-machine';
 import { FORWARDING_ACCESS_TABLE, FORWARDING_TABLE } from './keyspace-numbers.ts';
 import { scriptKeyspace } from './keyspaces.ts';

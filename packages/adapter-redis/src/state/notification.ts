@@ -1,5 +1,5 @@
 import type { ByteString, Token } from '@lockstep/model';
-import { SINCE } from '@lockstep/model/internal';
+import { SINCE } from '@lockstep/model';
 import type { ClusterOption, StateReader, Transaction } from '@lockstep/state-machine';
 import type { Reply } from '../wire/reply.ts';
 import type { Denial } from './command.ts';

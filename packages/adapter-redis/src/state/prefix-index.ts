@@ -2,8 +2,8 @@
 // so the order exists only in databases that are searched. Sorting a large one at once would stall
 // the member, so each search sorts a part and reads through the rest.
 import type { ByteString } from '@lockstep/model';
-import { countWork, WORK } from '@lockstep/model/internal';
-import { OrderedMap } from '@lockstep/state-machine/internal';
+import { countWork, WORK } from '@lockstep/model';
+import { OrderedMap } from '@lockstep/state-machine';
 
 /** A database is sorted after so many searches, or sooner if it is small. */
 const PARTS_MAX = 16;

@@ -1,7 +1,7 @@
 // Some libraries write more when they release a lock than they delete. A tenant pays for that when
 // it takes the lock, so the release needs no free space. A change here needs a feature level.
 import type { ByteString } from '@lockstep/model';
-import { MEMORY_COST } from '@lockstep/state-machine/internal';
+import { MEMORY_COST } from '@lockstep/state-machine';
 import type { RedisRecord } from './value.ts';
 
 /** Redisson's field is a client's UUID and a thread, and its value is the number of holds. */

@@ -1,9 +1,8 @@
 // How large one command or MULTI may be. Apply reads `budgets` and `valueBytesMax`, so a change to
 // those needs a feature level.
-import { LIMITS } from '@lockstep/model';
-import { SINCE } from '@lockstep/model/internal';
+import { LIMITS, SINCE } from '@lockstep/model';
 import type { StateReader } from '@lockstep/state-machine';
-import { memoryLimitOf } from '@lockstep/state-machine/internal';
+import { memoryLimitOf } from '@lockstep/state-machine';
 import { NAMES_MAX } from '../wire/errors.ts';
 
 export interface RequestLimits {

@@ -1,5 +1,5 @@
 import type { ByteString } from '@lockstep/model';
-import { bisect } from '@lockstep/model/internal';
+import { bisect } from '@lockstep/model';
 import type { KeyspaceIndex, LiveRecord } from '@lockstep/state-machine';
 import { isClientLock } from './locks/recognize.ts';
 import { PrefixIndex } from './prefix-index.ts';

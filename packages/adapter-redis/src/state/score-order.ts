@@ -1,4 +1,4 @@
-import { bisect } from '@lockstep/model/internal';
+import { bisect } from '@lockstep/model';
 import type { Element } from './value.ts';
 
 /** A longer run is split in two. */

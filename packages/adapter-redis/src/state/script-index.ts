@@ -1,6 +1,6 @@
 import type { ByteString, Revision } from '@lockstep/model';
 import type { KeyspaceIndex, LiveRecord, TenantId } from '@lockstep/state-machine';
-import { MEMORY_COST } from '@lockstep/state-machine/internal';
+import { MEMORY_COST } from '@lockstep/state-machine';
 
 export interface KeptScript {
   readonly body: ByteString;

@@ -7,9 +7,9 @@ import {
   NameMap,
   NO_LEASE,
   ProcedureFamily,
+  SINCE,
   writeCommandHead,
 } from '@lockstep/model';
-import { SINCE } from '@lockstep/model/internal';
 import {
   ELECTION_TIMEOUT_OPTION,
   type KeyspaceDefinition,

@@ -1,7 +1,7 @@
 // Keys and channels have the same owners in every database that no tenant owns. Apply uses these
 // rules, so a change needs a feature level.
 import type { ByteString } from '@lockstep/model';
-import { SINCE } from '@lockstep/model/internal';
+import { SINCE } from '@lockstep/model';
 import type { NameSpace } from '@lockstep/state-machine';
 import { DATABASES } from './keyspace-numbers.ts';
 

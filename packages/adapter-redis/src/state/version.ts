@@ -1,4 +1,4 @@
-import { SINCE } from '@lockstep/model/internal';
+import { SINCE } from '@lockstep/model';
 import type { ClusterOption } from '@lockstep/state-machine';
 
 /** Clients enable features by this version. The commands of 8.4 work as well. */

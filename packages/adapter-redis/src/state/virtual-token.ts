@@ -1,5 +1,5 @@
 import type { ByteString } from '@lockstep/model';
-import { SINCE } from '@lockstep/model/internal';
+import { SINCE } from '@lockstep/model';
 import { type ClusterOption, isClosed, type StateReader, withValue } from '@lockstep/state-machine';
 import { type CommandSpec, type Execution, hasFlag } from './command.ts';
 import { keysOf } from './command-keys.ts';

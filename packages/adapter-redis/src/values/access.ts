@@ -1,7 +1,11 @@
-import { type ByteString, invariant, NO_LEASE } from '@lockstep/model';
-import { SINCE } from '@lockstep/model/internal';
-import { mayTake, type PutOptions, type Transaction } from '@lockstep/state-machine';
-import { confirmKey, OutOfSpace } from '@lockstep/state-machine/internal';
+import { type ByteString, invariant, NO_LEASE, SINCE } from '@lockstep/model';
+import {
+  confirmKey,
+  mayTake,
+  OutOfSpace,
+  type PutOptions,
+  type Transaction,
+} from '@lockstep/state-machine';
 import { dropElements, spendOnName } from '../state/collections.ts';
 import type { Execution } from '../state/command.ts';
 import { keyspaceOf } from '../state/keyspaces.ts';

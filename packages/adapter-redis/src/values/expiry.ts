@@ -1,5 +1,5 @@
 import type { ByteString, ClusterTimeMs } from '@lockstep/model';
-import { SINCE } from '@lockstep/model/internal';
+import { SINCE } from '@lockstep/model';
 import type { Execution } from '../state/command.ts';
 import type { AbsoluteExpiry, RedisRecord } from '../state/value.ts';
 import { CommandError, invalidExpire } from '../wire/errors.ts';

@@ -1,5 +1,5 @@
 import type { ByteString } from '@lockstep/model';
-import { mark } from '@lockstep/state-machine/internal';
+import { mark } from '@lockstep/state-machine';
 import {
   elementsOf,
   elementValue,

@@ -1,5 +1,5 @@
 import type { ByteString } from '@lockstep/model';
-import { SINCE } from '@lockstep/model/internal';
+import { SINCE } from '@lockstep/model';
 import type { Execution } from '../state/command.ts';
 import { budgetStepsMax } from '../wire/glob.ts';
 import { type Reply, replyBytes } from '../wire/reply.ts';

@@ -1,6 +1,6 @@
 // KEYS and SCAN for a pattern with a fixed beginning. They pay only for the keys that begin so.
 import type { ByteString } from '@lockstep/model';
-import { countWork, noteProgress, SINCE, WORK } from '@lockstep/model/internal';
+import { countWork, noteProgress, SINCE, WORK } from '@lockstep/model';
 import type { Execution } from '../state/command.ts';
 import { type ScanIndex, type ScanPage, scanHash } from '../state/scan.ts';
 import { REDIS_NAMES } from '../state/tenant-names.ts';

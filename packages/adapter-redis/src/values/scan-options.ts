@@ -1,5 +1,5 @@
 import type { ByteString } from '@lockstep/model';
-import { SINCE } from '@lockstep/model/internal';
+import { SINCE } from '@lockstep/model';
 import { BudgetExceeded } from '@lockstep/state-machine';
 import type { Execution } from '../state/command.ts';
 import { type ScanIndex, type ScanPage, scanHash } from '../state/scan.ts';

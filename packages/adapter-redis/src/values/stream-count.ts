@@ -1,6 +1,6 @@
 // The limit on a stream's count of added entries, which XSETID and RESTORE let a client set.
 import type { ByteString } from '@lockstep/model';
-import { SINCE } from '@lockstep/model/internal';
+import { SINCE } from '@lockstep/model';
 import { parseInteger } from '../wire/integer.ts';
 
 /** Releases up to 0.6.0 cannot load a count of 2^53, so their levels leave it room to grow. */

@@ -1,5 +1,10 @@
-import { type ByteString, InvariantError, writeByteString } from '@lockstep/model';
-import { BufferView, noteProgress } from '@lockstep/model/internal';
+import {
+  BufferView,
+  type ByteString,
+  InvariantError,
+  noteProgress,
+  writeByteString,
+} from '@lockstep/model';
 import { pairsOf, type Reply } from './reply.ts';
 
 export type Protocol = 2 | 3;

@@ -1,7 +1,6 @@
 import { isAscii } from 'node:buffer';
 import { createHash } from 'node:crypto';
-import { type ByteString, toByteString } from '@lockstep/model';
-import { SINCE } from '@lockstep/model/internal';
+import { type ByteString, SINCE, toByteString } from '@lockstep/model';
 import { levelHold, type StateView } from '@lockstep/state-machine';
 import { ANY_SASL, type Identity } from '../state/acl.ts';
 import type { Wire } from '../wire/wire.ts';

@@ -1,5 +1,10 @@
-import { BinaryWriter, type ByteString, ProcedureFamily, writeCommandHead } from '@lockstep/model';
-import { SINCE } from '@lockstep/model/internal';
+import {
+  BinaryWriter,
+  type ByteString,
+  ProcedureFamily,
+  SINCE,
+  writeCommandHead,
+} from '@lockstep/model';
 import type { Procedure } from '@lockstep/state-machine';
 import type { Acl } from '../state/acl.ts';
 import { callerChange, createWithParents } from '../state/admin-change.ts';

@@ -5,9 +5,9 @@ import {
   fromByteString,
   LeaseKind,
   ProcedureFamily,
+  SINCE,
   writeCommandHead,
 } from '@lockstep/model';
-import { SINCE } from '@lockstep/model/internal';
 import type { Procedure, Transaction } from '@lockstep/state-machine';
 import { type NodeChanged, ZOOKEEPER_PROTOCOL } from '../state/events.ts';
 import { smallest } from '../state/fresh-node.ts';

@@ -4,9 +4,9 @@ import {
   BinaryWriter,
   type ByteString,
   ProcedureFamily,
+  SINCE,
   writeCommandHead,
 } from '@lockstep/model';
-import { SINCE } from '@lockstep/model/internal';
 import type { Procedure, Transaction } from '@lockstep/state-machine';
 import { type Acl, readAcl, writeAcl } from '../state/acl.ts';
 import { callerChange } from '../state/admin-change.ts';

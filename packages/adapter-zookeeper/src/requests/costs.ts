@@ -1,6 +1,6 @@
 // Estimates of a request's work, made before it runs.
 import type { LeaseHandle } from '@lockstep/model';
-import { changesMs } from '@lockstep/model/internal';
+import { changesMs } from '@lockstep/model';
 import type { Estimate } from '@lockstep/replica';
 import type { StateView } from '@lockstep/state-machine';
 import { findNode } from '../state/tree.ts';

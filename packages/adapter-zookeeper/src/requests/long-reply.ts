@@ -1,5 +1,5 @@
 import type { Sliced } from '@lockstep/model';
-import { countWork, WORK } from '@lockstep/model/internal';
+import { countWork, WORK } from '@lockstep/model';
 import { FrameWriter } from '../wire/jute.ts';
 import type { Names, ReadResult } from './reads.ts';
 

@@ -1,6 +1,6 @@
 import type { LeaseHandle } from '@lockstep/model';
 import type { Client } from '@lockstep/replica';
-import { isTight, MEMORY_COST } from '@lockstep/state-machine/internal';
+import { isTight, MEMORY_COST } from '@lockstep/state-machine';
 import { gateOf, type TenantId, tenantsOf } from '@lockstep/tenants';
 import type { ServerSettings } from '../local/settings.ts';
 import { closeSessionCommand } from '../procedures/sessions.ts';

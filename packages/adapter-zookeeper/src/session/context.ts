@@ -1,6 +1,6 @@
 // What the code that handles a request sees of its session and server. `Session` and `Server`
 // import that code, and document these members.
-import type { LimitName } from '@lockstep/listener/internal';
+import type { LimitName } from '@lockstep/listener';
 import type { LeaseHandle, Revision } from '@lockstep/model';
 import type { StateView } from '@lockstep/state-machine';
 import type { TenantGate } from '@lockstep/tenants';

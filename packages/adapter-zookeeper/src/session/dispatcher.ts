@@ -1,5 +1,4 @@
-import { runWhole, type Sliced } from '@lockstep/model';
-import { countWork, WORK } from '@lockstep/model/internal';
+import { countWork, runWhole, type Sliced, WORK } from '@lockstep/model';
 import { readIndex } from '@lockstep/replica';
 import { needsOf, type Request } from '../requests/codec.ts';
 import { commandOf } from '../requests/commands.ts';

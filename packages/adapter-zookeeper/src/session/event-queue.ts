@@ -1,4 +1,4 @@
-import { countWork, WORK } from '@lockstep/model/internal';
+import { countWork, WORK } from '@lockstep/model';
 import type { WatchEvent } from '../local/watches.ts';
 import { watchEventBytes, writeWatchEvent } from '../requests/records.ts';
 import type { FrameWriter } from '../wire/jute.ts';

@@ -1,5 +1,4 @@
-import { LIMITS } from '@lockstep/model';
-import { SINCE } from '@lockstep/model/internal';
+import { LIMITS, SINCE } from '@lockstep/model';
 import { type Request, readRequest } from '../requests/codec.ts';
 import { QUEUED_READS_MAX } from '../requests/costs.ts';
 import { ErrorCode } from '../wire/errors.ts';

@@ -1,7 +1,6 @@
 import type { Backlogs, Consumer } from '@lockstep/listener';
-import { clientOn, countRefusal } from '@lockstep/listener/internal';
-import { LIMITS } from '@lockstep/model';
-import { countWork, WORK } from '@lockstep/model/internal';
+import { clientOn, countRefusal } from '@lockstep/listener';
+import { countWork, LIMITS, WORK } from '@lockstep/model';
 import type { Client, Flow } from '@lockstep/replica';
 import type { Statistics } from '../local/statistics.ts';
 import type { WatchEvent } from '../local/watches.ts';

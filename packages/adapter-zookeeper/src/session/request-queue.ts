@@ -1,4 +1,4 @@
-import { clientOn, countRefusal } from '@lockstep/listener/internal';
+import { clientOn, countRefusal } from '@lockstep/listener';
 import type { LockstepError, Revision } from '@lockstep/model';
 import type { Caller, CommandWaiter, ReadIndexWaiter } from '@lockstep/replica';
 import type { CommandOutcome } from '@lockstep/state-machine';

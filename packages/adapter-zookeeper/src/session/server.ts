@@ -1,5 +1,11 @@
-import { Backlogs, TimeSlicer, WorkQueue } from '@lockstep/listener';
-import { clientOn, countRefusal, type LimitName } from '@lockstep/listener/internal';
+import {
+  Backlogs,
+  clientOn,
+  countRefusal,
+  type LimitName,
+  TimeSlicer,
+  WorkQueue,
+} from '@lockstep/listener';
 import {
   type LeaseHandle,
   LeaseKind,

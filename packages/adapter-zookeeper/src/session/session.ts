@@ -1,4 +1,4 @@
-import { clientOn, countRefusal, type LimitName } from '@lockstep/listener/internal';
+import { clientOn, countRefusal, type LimitName } from '@lockstep/listener';
 import type { CommandSession, LeaseHandle, Timer } from '@lockstep/model';
 import type { Client, Flow } from '@lockstep/replica';
 import type { Lease } from '@lockstep/state-machine';

@@ -1,6 +1,6 @@
 import { equalBytes, LeaseKind, type Revision } from '@lockstep/model';
 import type { StateReader } from '@lockstep/state-machine';
-import { isInherited, undoneUntil } from '@lockstep/state-machine/internal';
+import { isInherited, undoneUntil } from '@lockstep/state-machine';
 import type { ConnectRequest } from '../requests/records.ts';
 import { sessionPassword } from '../state/session-password.ts';
 

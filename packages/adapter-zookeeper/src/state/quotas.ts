@@ -1,5 +1,4 @@
-import { type ByteString, fromByteString, toByteString } from '@lockstep/model';
-import { SINCE } from '@lockstep/model/internal';
+import { type ByteString, fromByteString, SINCE, toByteString } from '@lockstep/model';
 import type { ClusterOption, Transaction } from '@lockstep/state-machine';
 import { childPath, parentPath } from '../wire/paths.ts';
 import { childrenIndex, findNode, type NodeValue, nodeKey, QUOTA_KEY } from './tree.ts';

@@ -1,5 +1,5 @@
 import type { ByteString } from '@lockstep/model';
-import { bisect } from '@lockstep/model/internal';
+import { bisect } from '@lockstep/model';
 
 /** Large enough to need few blocks, and small enough that an insertion moves few names. */
 const BLOCK_MAX = 512;

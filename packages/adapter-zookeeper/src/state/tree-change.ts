@@ -4,8 +4,8 @@ import {
   invariant,
   type LeaseHandle,
   type Revision,
+  SINCE,
 } from '@lockstep/model';
-import { SINCE } from '@lockstep/model/internal';
 import type { Transaction } from '@lockstep/state-machine';
 import { ErrorCode } from '../wire/errors.ts';
 import { EventType, Permission } from '../wire/opcodes.ts';

@@ -7,11 +7,11 @@ import {
   EMPTY_BYTES,
   fromByteString,
   type Revision,
+  SINCE,
   toByteString,
   UnknownFormatError,
   type WallTimeMs,
 } from '@lockstep/model';
-import { SINCE } from '@lockstep/model/internal';
 import type { KeyspaceDefinition, StateReader } from '@lockstep/state-machine';
 import { type Acl, identityBytes, OPEN_ACL, READ_ACL, readAcl, writeAcl } from './acl.ts';
 import { ChildrenIndex } from './children-index.ts';

@@ -1,5 +1,4 @@
-import { type ByteString, readByteString, writeByteString } from '@lockstep/model';
-import { BufferView } from '@lockstep/model/internal';
+import { BufferView, type ByteString, readByteString, writeByteString } from '@lockstep/model';
 
 /** A request record that ends early or declares an impossible length: answered with -5. */
 export class JuteError extends Error {

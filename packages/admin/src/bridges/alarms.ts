@@ -1,8 +1,8 @@
 // The wording of what members and `doctor` report about bridges.
 
 import type { ByteString } from '@lockstep/model';
-import { SINCE } from '@lockstep/model/internal';
-import { commandLine } from '@lockstep/model/internal/names';
+import { SINCE } from '@lockstep/model';
+import { commandLine } from '@lockstep/model/names';
 import {
   Allowance,
   allowancesOf,

@@ -1,5 +1,5 @@
 import type { Clock, Incarnation, MemberId } from '@lockstep/model';
-import { SINCE } from '@lockstep/model/internal';
+import { SINCE } from '@lockstep/model';
 import type { Replica } from '@lockstep/replica';
 import {
   type Binding,

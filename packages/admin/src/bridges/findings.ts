@@ -1,6 +1,6 @@
 // The bridge checks that a member runs for `doctor`. They read local state and need no quorum.
 import type { Sliced } from '@lockstep/model';
-import { SINCE } from '@lockstep/model/internal';
+import { SINCE } from '@lockstep/model';
 import type { Extension } from '@lockstep/state-machine';
 import type { Alarm, BridgeFindings } from '../api.ts';
 import type { LockMonitor } from '../locks/lock-monitor.ts';

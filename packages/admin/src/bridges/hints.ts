@@ -1,7 +1,7 @@
 // The hint for a name that is held in several protocols, with the command that bridges it.
 
 import type { ByteString } from '@lockstep/model';
-import { commandLine, type Word } from '@lockstep/model/internal/names';
+import { commandLine, type Word } from '@lockstep/model/names';
 import { BRIDGE_LIMITS, type PlaceKind } from '@lockstep/state-machine';
 import type { BridgeFindings } from '../api.ts';
 import { excerpt, isPattern, nameWord, type PlaceKinds, protocolOf } from './places.ts';

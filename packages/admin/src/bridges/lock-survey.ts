@@ -2,7 +2,7 @@
 // keeps a bounded number of names.
 
 import type { ByteString, Sliced } from '@lockstep/model';
-import { WITH_ETCD_LOCK } from '@lockstep/model/internal';
+import { WITH_ETCD_LOCK } from '@lockstep/model';
 import { type Binding, BRIDGE_BINDINGS, bridgedLock, queuedNames } from '@lockstep/state-machine';
 import type { Alarm } from '../api.ts';
 import { BRIDGE } from '../locks/bridge-inspector.ts';

@@ -1,5 +1,5 @@
 import type { ByteString } from '@lockstep/model';
-import { named, shownName, type Word } from '@lockstep/model/internal/names';
+import { named, shownName, type Word } from '@lockstep/model/names';
 import type { Replica } from '@lockstep/replica';
 import { keyText } from '@lockstep/replica';
 import {

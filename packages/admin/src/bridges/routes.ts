@@ -1,6 +1,6 @@
 import type { ByteString } from '@lockstep/model';
-import { SINCE } from '@lockstep/model/internal';
-import { commandLine } from '@lockstep/model/internal/names';
+import { SINCE } from '@lockstep/model';
+import { commandLine } from '@lockstep/model/names';
 import { caughtUp, keyBytes, keyText, type Replica, submitted } from '@lockstep/replica';
 import {
   Allowance,

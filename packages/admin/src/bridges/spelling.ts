@@ -2,7 +2,7 @@
 // and in `doctor` on stored bridges. Apply never runs them: it must accept old entries.
 
 import type { ByteString } from '@lockstep/model';
-import { commandLine } from '@lockstep/model/internal/names';
+import { commandLine } from '@lockstep/model/names';
 import { keyBytes, keyText } from '@lockstep/replica';
 import {
   type Binding,

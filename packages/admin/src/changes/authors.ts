@@ -1,14 +1,15 @@
 // Who has sent a command, and why. While a prefix is tracked, the command carries both.
 import {
+  annotated,
   type ByteString,
   fromByteString,
+  SINCE,
   toByteString,
   utf8Bytes,
   utf8Text,
 } from '@lockstep/model';
-import { annotated, SINCE } from '@lockstep/model/internal';
 import type { Client, ClientDescription, Replica } from '@lockstep/replica';
-import { type Condition, encodeAnnotation, trackedOf } from '@lockstep/state-machine/internal';
+import { type Condition, encodeAnnotation, trackedOf } from '@lockstep/state-machine';
 import type { AdminCaller } from '../clients/admin-caller.ts';
 import { identityOf } from '../clients/identity.ts';
 import { encodeClient } from '../history/records.ts';

@@ -1,5 +1,5 @@
 import { type KeyStore, type Replica, submitted } from '@lockstep/replica';
-import { decodeSides, type Erased, encodeErase, periodsOf } from '@lockstep/state-machine/internal';
+import { decodeSides, type Erased, encodeErase, periodsOf } from '@lockstep/state-machine';
 import { reasonOf } from '../audit.ts';
 import { AdminCaller } from '../clients/admin-caller.ts';
 import { FOREVER } from '../history/question.ts';

@@ -2,7 +2,7 @@
 // These searches tell such a name from one whose keys are already as they should be.
 import type { ByteString } from '@lockstep/model';
 import { type KeyStore, keyText, type Replica } from '@lockstep/replica';
-import { trackedOf } from '@lockstep/state-machine/internal';
+import { trackedOf } from '@lockstep/state-machine';
 import { FOREVER } from '../history/question.ts';
 import { listKeys } from '../keys/key-listing.ts';
 import { inSlices } from '../replica-calls.ts';

@@ -1,7 +1,7 @@
 // What the searches of the state and of the journals have in common.
-import type { Span } from '@lockstep/journal/internal';
+import type { Span } from '@lockstep/journal';
 import type { KeyStore } from '@lockstep/replica';
-import type { KeyScope, Version } from '@lockstep/state-machine/internal';
+import type { KeyScope, Version } from '@lockstep/state-machine';
 import type { MissingMember } from '../api.ts';
 import type { Author } from './authors.ts';
 

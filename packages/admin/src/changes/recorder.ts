@@ -1,7 +1,7 @@
-import type { Journal } from '@lockstep/journal/internal';
+import type { Journal } from '@lockstep/journal';
 import type { KeyStore, Replica } from '@lockstep/replica';
 import type { AppliedTransaction } from '@lockstep/state-machine';
-import { changesTracking, trackedOf } from '@lockstep/state-machine/internal';
+import { changesTracking, trackedOf } from '@lockstep/state-machine';
 import { authorAdder } from './authors.ts';
 import { JournalRecorder } from './journal/recorder.ts';
 

@@ -2,7 +2,7 @@
 // target, and a rollback needs no record from before the target.
 
 import { createHash } from 'node:crypto';
-import type { Span } from '@lockstep/journal/internal';
+import type { Span } from '@lockstep/journal';
 import type { ByteString, Revision } from '@lockstep/model';
 import {
   type KeyStore,
@@ -18,7 +18,7 @@ import {
   keepsVersions,
   type Side,
   undoneUntil,
-} from '@lockstep/state-machine/internal';
+} from '@lockstep/state-machine';
 import { reasonText } from '../history/gap-reasons.ts';
 import { FOREVER } from '../history/question.ts';
 import { aclRefusal, type KeyAcls } from '../keys/key-acls.ts';

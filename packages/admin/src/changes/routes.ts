@@ -1,5 +1,4 @@
-import { LIMITS } from '@lockstep/model';
-import { SINCE } from '@lockstep/model/internal';
+import { LIMITS, SINCE } from '@lockstep/model';
 import { caughtUp, type KeyStore, keyBytes, keyText, submitted } from '@lockstep/replica';
 import {
   encodeTrack,
@@ -7,7 +6,7 @@ import {
   PREFIX_BYTES_MAX,
   TRACKED_MAX,
   trackedOf,
-} from '@lockstep/state-machine/internal';
+} from '@lockstep/state-machine';
 import { reasonOf } from '../audit.ts';
 import type { ClusterMonitor } from '../cluster-monitor.ts';
 import { requireLevel } from '../feature-level.ts';

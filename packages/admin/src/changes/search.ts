@@ -1,6 +1,6 @@
 // Finds changes in the replicated state. Those from below feature level 8 are in the journals.
-import type { Point, Span } from '@lockstep/journal/internal';
-import { paced } from '@lockstep/listener/internal';
+import type { Point, Span } from '@lockstep/journal';
+import { paced } from '@lockstep/listener';
 import type { ByteString, Sliced } from '@lockstep/model';
 import type { KeyStore } from '@lockstep/replica';
 import type { StateReader } from '@lockstep/state-machine';
@@ -15,7 +15,7 @@ import {
   VERSIONS,
   type Version,
   versionId,
-} from '@lockstep/state-machine/internal';
+} from '@lockstep/state-machine';
 import type { MemberCalls } from '../clients/member-calls.ts';
 import { FOREVER } from '../history/question.ts';
 import type { LockMonitor } from '../locks/lock-monitor.ts';

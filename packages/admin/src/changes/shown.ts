@@ -1,11 +1,6 @@
 // Changes as the routes return them.
 import { type KeyStore, keyText } from '@lockstep/replica';
-import {
-  decodeSides,
-  hasSameAccess,
-  type Side,
-  type Sides,
-} from '@lockstep/state-machine/internal';
+import { decodeSides, hasSameAccess, type Side, type Sides } from '@lockstep/state-machine';
 import { decodeClient } from '../history/records.ts';
 import { bytesOf } from '../keys/json-bytes.ts';
 import type { TenantCaller } from '../tenants/tenant-scope.ts';

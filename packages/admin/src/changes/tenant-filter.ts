@@ -1,8 +1,7 @@
-import { BEGINNING, type Span } from '@lockstep/journal/internal';
+import { BEGINNING, type Span } from '@lockstep/journal';
 import type { KeyStore } from '@lockstep/replica';
 import type { StateReader } from '@lockstep/state-machine';
-import { tenantsOf } from '@lockstep/tenants';
-import { TENANTS } from '@lockstep/tenants/internal';
+import { TENANTS, tenantsOf } from '@lockstep/tenants';
 import { mayUseKey } from '../tenants/tenant-scope.ts';
 import type { Change } from './question.ts';
 

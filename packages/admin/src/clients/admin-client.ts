@@ -2,10 +2,9 @@
 
 import type { IncomingMessage } from 'node:http';
 import type { Socket } from 'node:net';
-import { certificateNameOf } from '@lockstep/listener';
-import { createSlicer, httpBytesOf } from '@lockstep/listener/internal';
+import { certificateNameOf, createSlicer, httpBytesOf } from '@lockstep/listener';
 import type { Sliced } from '@lockstep/model';
-import { countWork, WORK } from '@lockstep/model/internal';
+import { countWork, WORK } from '@lockstep/model';
 import type { Client, Clients } from '@lockstep/replica';
 
 export const ADMIN = 'admin';

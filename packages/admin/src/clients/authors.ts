@@ -3,7 +3,7 @@
 import type { ByteString, LeaseHandle, Sliced } from '@lockstep/model';
 import type { Client, Clients, Replica } from '@lockstep/replica';
 import type { AppliedTransaction } from '@lockstep/state-machine';
-import { KeyTable } from '@lockstep/state-machine/internal';
+import { KeyTable } from '@lockstep/state-machine';
 import type { ClientIdentity } from '../api.ts';
 import { AUTHORED_BYTES_MAX } from './identify.ts';
 import { identityOf } from './identity.ts';

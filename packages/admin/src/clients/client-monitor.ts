@@ -1,4 +1,4 @@
-import { createSlicer, settled } from '@lockstep/listener/internal';
+import { createSlicer, settled } from '@lockstep/listener';
 import type { Clock, Sliced } from '@lockstep/model';
 import type { Clients, Replica } from '@lockstep/replica';
 import type { Metric } from 'prom-client';

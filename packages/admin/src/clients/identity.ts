@@ -1,6 +1,6 @@
 import { isIPv6, SocketAddress } from 'node:net';
 import type { ByteString } from '@lockstep/model';
-import { unmappedIp } from '@lockstep/model/internal';
+import { unmappedIp } from '@lockstep/model';
 import { type Client, keyText, memberName, type Replica } from '@lockstep/replica';
 import type { ClientIdentity } from '../api.ts';
 

@@ -1,6 +1,5 @@
 // Questions to all members. They travel as gossip, outside the log, so they need no quorum.
-import { type Clock, type MemberId, utf8Bytes, utf8Text } from '@lockstep/model';
-import { SINCE } from '@lockstep/model/internal';
+import { type Clock, type MemberId, SINCE, utf8Bytes, utf8Text } from '@lockstep/model';
 import { backgroundSink, memberName, type Replica } from '@lockstep/replica';
 import { hasStarted, type MemberRecord } from '@lockstep/state-machine';
 import type { MissingMember } from '../api.ts';

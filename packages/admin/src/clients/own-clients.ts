@@ -1,7 +1,7 @@
 // This member's answers about its clients.
 
 import { type LeaseHandle, type Sliced, sortSliced } from '@lockstep/model';
-import { searchFor } from '@lockstep/model/internal/names';
+import { searchFor } from '@lockstep/model/names';
 import { type Client, type Clients, memberName, type Replica } from '@lockstep/replica';
 import type { ClientIdentity, ClientRow } from '../api.ts';
 import { BRIDGE } from '../locks/bridge-inspector.ts';

@@ -1,4 +1,4 @@
-import { type Cursor, hashOf, holdIdOf, type JournalRecord } from '@lockstep/journal/internal';
+import { type Cursor, hashOf, holdIdOf, type JournalRecord } from '@lockstep/journal';
 
 /**
  * Names a hold without its texts. All members order candidates alike, so one is also a cursor.

@@ -7,7 +7,7 @@ import {
   storedName,
   storedValue,
   Topic,
-} from '@lockstep/journal/internal';
+} from '@lockstep/journal';
 import { printable } from '@lockstep/model';
 import { keyText } from '@lockstep/replica';
 import { addressOf } from '../clients/identity.ts';

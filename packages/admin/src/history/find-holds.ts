@@ -9,9 +9,9 @@ import {
   type SegmentIndex,
   type Span,
   Topic,
-} from '@lockstep/journal/internal';
+} from '@lockstep/journal';
 import { keyBytes } from '@lockstep/replica';
-import { undoneUntil } from '@lockstep/state-machine/internal';
+import { undoneUntil } from '@lockstep/state-machine';
 import type { LockMonitor } from '../locks/lock-monitor.ts';
 import {
   type Candidate,

@@ -8,9 +8,9 @@ import {
   type Span,
   storedName,
   storedValue,
-} from '@lockstep/journal/internal';
+} from '@lockstep/journal';
 import type { Sliced } from '@lockstep/model';
-import { undoneUntil } from '@lockstep/state-machine/internal';
+import { undoneUntil } from '@lockstep/state-machine';
 import type { LockMonitor } from '../locks/lock-monitor.ts';
 import { type LockSource, ownerText } from '../locks/lock-source.ts';
 import type { Hold, HoldEnd } from './api.ts';

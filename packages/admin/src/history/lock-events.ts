@@ -11,7 +11,7 @@ import {
   type Span,
   storedName,
   Topic,
-} from '@lockstep/journal/internal';
+} from '@lockstep/journal';
 import type { ByteString } from '@lockstep/model';
 import type { LockJournal, RecordedLockEvent } from '@lockstep/replica';
 import type { LockDetail } from '../api.ts';

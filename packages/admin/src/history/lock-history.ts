@@ -1,4 +1,4 @@
-import { within } from '@lockstep/journal/internal';
+import { within } from '@lockstep/journal';
 import { caughtUp, type LockJournal } from '@lockstep/replica';
 import type { Alarm, ClusterEvent } from '../api.ts';
 import { changeRoutes } from '../changes/routes.ts';

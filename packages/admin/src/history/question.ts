@@ -1,8 +1,8 @@
-import { hashOf, type JournalRecord, storedName, storedValue } from '@lockstep/journal/internal';
+import { hashOf, type JournalRecord, storedName, storedValue } from '@lockstep/journal';
 import type { ByteString } from '@lockstep/model';
-import { SINCE } from '@lockstep/model/internal';
+import { SINCE } from '@lockstep/model';
 import { keyBytes, keyText } from '@lockstep/replica';
-import { TENANTS } from '@lockstep/tenants/internal';
+import { TENANTS } from '@lockstep/tenants';
 import { addressOf } from '../clients/identity.ts';
 import type { LockMonitor } from '../locks/lock-monitor.ts';
 import { asListed, requireSource } from '../locks/lock-query.ts';

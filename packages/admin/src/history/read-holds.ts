@@ -10,7 +10,7 @@ import {
   type SegmentIndex,
   type Span,
   Topic,
-} from '@lockstep/journal/internal';
+} from '@lockstep/journal';
 import type { LockMonitor } from '../locks/lock-monitor.ts';
 import { type Candidate, candidateAt, idOf } from './candidates.ts';
 import { SEARCH_MS } from './find-holds.ts';

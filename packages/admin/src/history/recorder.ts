@@ -1,15 +1,8 @@
-import {
-  BLANK,
-  type Journal,
-  type JournalRecord,
-  Kind,
-  storedValue,
-} from '@lockstep/journal/internal';
-import { type ByteString, LeaseKind, type Token } from '@lockstep/model';
-import { SINCE } from '@lockstep/model/internal';
+import { BLANK, type Journal, type JournalRecord, Kind, storedValue } from '@lockstep/journal';
+import { type ByteString, LeaseKind, SINCE, type Token } from '@lockstep/model';
 import type { LockEnding, Replica } from '@lockstep/replica';
 import type { AppliedTransaction, LeaseEndedEvent } from '@lockstep/state-machine';
-import { lastRenewalOf } from '@lockstep/state-machine/internal';
+import { lastRenewalOf } from '@lockstep/state-machine';
 import type { Tenant } from '@lockstep/tenants';
 import type { Author } from '../clients/authors.ts';
 import { identityOf } from '../clients/identity.ts';

@@ -1,6 +1,6 @@
 // What the journal's records mean: their `details`, and the ends that a flush implies.
 
-import { hashOf, isEnd, type JournalRecord, Kind, type Span } from '@lockstep/journal/internal';
+import { hashOf, isEnd, type JournalRecord, Kind, type Span } from '@lockstep/journal';
 import type { ByteString } from '@lockstep/model';
 import { keyBytes, keyText, type LockEnding } from '@lockstep/replica';
 import type { ClientIdentity } from '../api.ts';

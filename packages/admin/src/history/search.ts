@@ -8,10 +8,9 @@ import {
   NAME_LENGTH_MAX,
   type Span,
   storedName,
-} from '@lockstep/journal/internal';
-import { paced } from '@lockstep/listener/internal';
-import { mapSliced, type Sliced } from '@lockstep/model';
-import { SINCE } from '@lockstep/model/internal';
+} from '@lockstep/journal';
+import { paced } from '@lockstep/listener';
+import { mapSliced, SINCE, type Sliced } from '@lockstep/model';
 import { memberName } from '@lockstep/replica';
 import type { MissingMember } from '../api.ts';
 import type { Answers, MemberCalls } from '../clients/member-calls.ts';

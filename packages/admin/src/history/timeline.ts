@@ -1,7 +1,7 @@
 // Each member records the cluster's events as it sees them. An answer merges all members' events.
 
 import { performance } from 'node:perf_hooks';
-import { BLANK, hashOf, type Journal, Kind, Topic } from '@lockstep/journal/internal';
+import { BLANK, hashOf, type Journal, Kind, Topic } from '@lockstep/journal';
 import type { ClusterEvent, HistoryGap } from '../api.ts';
 import type { TimelineEvent } from './api.ts';
 import { SEARCH_MS } from './find-holds.ts';

@@ -1,7 +1,7 @@
 // What all routes do to find a store and to write to it.
 import type { ByteString, Revision } from '@lockstep/model';
 import type { KeyStore, Replica } from '@lockstep/replica';
-import { CHANGED_MEANWHILE, type Condition } from '@lockstep/state-machine/internal';
+import { CHANGED_MEANWHILE, type Condition } from '@lockstep/state-machine';
 import { type ApiCall, ApiError } from '../route.ts';
 import { mayUseKey, spaceOf, type TenantCaller } from '../tenants/tenant-scope.ts';
 import { mayNotChange, submitAsCaller } from '../tenants/tenant-writes.ts';

@@ -4,7 +4,7 @@ import type { TLSSocket } from 'node:tls';
 import type { ByteString } from '@lockstep/model';
 import type { KeyStore, Replica, Setting } from '@lockstep/replica';
 import type { ChangeEvent } from '@lockstep/state-machine';
-import { decodeSides } from '@lockstep/state-machine/internal';
+import { decodeSides } from '@lockstep/state-machine';
 import { bearerOf } from '../admin-token.ts';
 import { canonicalHost } from '../clients/identity.ts';
 import { type ApiCall, ApiError, passesAcls } from '../route.ts';

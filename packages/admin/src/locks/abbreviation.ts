@@ -1,10 +1,5 @@
 import type { ByteString } from '@lockstep/model';
-import {
-  abbreviated,
-  commandLine,
-  headOfAbbreviation,
-  named,
-} from '@lockstep/model/internal/names';
+import { abbreviated, commandLine, headOfAbbreviation, named } from '@lockstep/model/names';
 import { inSlices } from '../replica-calls.ts';
 import { type ApiCall, ApiError } from '../route.ts';
 import type { LockMonitor } from './lock-monitor.ts';

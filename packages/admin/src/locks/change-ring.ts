@@ -1,5 +1,5 @@
 import type { ByteString, Token, WallTimeMs } from '@lockstep/model';
-import { bisect } from '@lockstep/model/internal';
+import { bisect } from '@lockstep/model';
 import type { LockEnding } from '@lockstep/replica';
 
 /** `changed` is not an event. It only makes streams send the lock's row again. */

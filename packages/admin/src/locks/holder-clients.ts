@@ -1,5 +1,5 @@
 import { mapSliced } from '@lockstep/model';
-import { searchFor } from '@lockstep/model/internal/names';
+import { searchFor } from '@lockstep/model/names';
 import type { Lock, MissingMember } from '../api.ts';
 import { missingOf, type Wanted, wantedOf, withClients } from '../clients/identify.ts';
 import { textsOf } from '../clients/identity.ts';

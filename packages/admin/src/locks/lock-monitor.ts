@@ -1,5 +1,5 @@
-import { Journal } from '@lockstep/journal/internal';
-import { createSlicer } from '@lockstep/listener/internal';
+import { Journal } from '@lockstep/journal';
+import { createSlicer } from '@lockstep/listener';
 import {
   ascending,
   type ByteString,

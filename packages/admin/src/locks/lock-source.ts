@@ -1,4 +1,4 @@
-import { Kind } from '@lockstep/journal/internal';
+import { Kind } from '@lockstep/journal';
 import type { ByteString, Sliced, Token } from '@lockstep/model';
 import type {
   InspectLocks,

@@ -1,6 +1,6 @@
 import { performance } from 'node:perf_hooks';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { clientOn, countRefusal } from '@lockstep/listener/internal';
+import { clientOn, countRefusal } from '@lockstep/listener';
 import { WebSocketServer } from 'ws';
 import type { ClusterEvent, ClusterView, Lock } from '../api.ts';
 import { countBytes, inFlow, runFor } from '../clients/admin-client.ts';

@@ -2,7 +2,7 @@
 // renewal thread shows: the lease stays healthy, but nothing will release the lock.
 
 import type { ByteString } from '@lockstep/model';
-import { setBounded } from '@lockstep/model/internal';
+import { setBounded } from '@lockstep/model';
 import type { Alarm } from '../api.ts';
 import { excerpt } from '../bridges/places.ts';
 import { inspectCommand } from './abbreviation.ts';

@@ -5,7 +5,7 @@
 // renewal that this member applied during the hold is reported.
 import type { ByteString, ClusterTimeMs } from '@lockstep/model';
 import type { LockParty } from '@lockstep/replica';
-import { lastRenewalOf } from '@lockstep/state-machine/internal';
+import { lastRenewalOf } from '@lockstep/state-machine';
 import type { LockMonitor } from './lock-monitor.ts';
 import type { LockSource } from './lock-source.ts';
 

@@ -1,5 +1,10 @@
-import { type ByteString, fromByteString } from '@lockstep/model';
-import { markOfEtcdHolder, SINCE, WITH_ETCD_LOCK } from '@lockstep/model/internal';
+import {
+  type ByteString,
+  fromByteString,
+  markOfEtcdHolder,
+  SINCE,
+  WITH_ETCD_LOCK,
+} from '@lockstep/model';
 import { caughtUp } from '@lockstep/replica';
 import { levelHold } from '@lockstep/state-machine';
 import type { Lock, UnlockReply } from '../api.ts';

@@ -1,7 +1,10 @@
-import { certificateNameOf, isAdministratorSocket, isTrustRestricted } from '@lockstep/listener';
-import { isOwnUser } from '@lockstep/listener/internal';
-import { type Clock, LockstepError, printable, type Random } from '@lockstep/model';
-import { SINCE } from '@lockstep/model/internal';
+import {
+  certificateNameOf,
+  isAdministratorSocket,
+  isOwnUser,
+  isTrustRestricted,
+} from '@lockstep/listener';
+import { type Clock, LockstepError, printable, type Random, SINCE } from '@lockstep/model';
 import { caughtUp, type Replica, submitted } from '@lockstep/replica';
 import {
   belowUse,

@@ -1,6 +1,6 @@
 // Alarms and `doctor`'s findings about tenants that have reached a limit.
 import type { Clock } from '@lockstep/model';
-import { formatBytes } from '@lockstep/model/internal';
+import { formatBytes } from '@lockstep/model';
 import { memberName, type Replica } from '@lockstep/replica';
 import type { StateView } from '@lockstep/state-machine';
 import {

@@ -1,7 +1,7 @@
 // Alarms, metrics and `doctor`'s findings about tenants.
 
 import type { Clock } from '@lockstep/model';
-import { commandLine, named } from '@lockstep/model/internal/names';
+import { commandLine, named } from '@lockstep/model/names';
 import { keyText, memberName, type Replica } from '@lockstep/replica';
 import type { StateView } from '@lockstep/state-machine';
 import {

@@ -1,7 +1,6 @@
 // Turns the body of `POST /api/tenants` into a change.
 
-import { printable } from '@lockstep/model';
-import { SINCE } from '@lockstep/model/internal';
+import { printable, SINCE } from '@lockstep/model';
 import { keyBytes } from '@lockstep/replica';
 import type { StateView } from '@lockstep/state-machine';
 import {

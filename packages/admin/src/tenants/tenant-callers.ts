@@ -1,7 +1,11 @@
 // Which requests to the admin port come from a tenant. A tenant is never an administrator.
 import type { IncomingMessage, ServerResponse } from 'node:http';
-import { certificateNameOf, isAdministratorSocket } from '@lockstep/listener';
-import { isOwnUser, onceTrustIsKnown } from '@lockstep/listener/internal';
+import {
+  certificateNameOf,
+  isAdministratorSocket,
+  isOwnUser,
+  onceTrustIsKnown,
+} from '@lockstep/listener';
 import type { Clock, Principal } from '@lockstep/model';
 import { type Replica, readIndex } from '@lockstep/replica';
 import { gateOf, type TenantGate, tenantOf } from '@lockstep/tenants';

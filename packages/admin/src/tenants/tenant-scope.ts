@@ -2,8 +2,7 @@
 import type { ByteString, Principal } from '@lockstep/model';
 import type { KeyStore } from '@lockstep/replica';
 import type { NameSpace, StateReader, Use } from '@lockstep/state-machine';
-import { type Tenant, tenantsOf } from '@lockstep/tenants';
-import { TENANTS } from '@lockstep/tenants/internal';
+import { TENANTS, type Tenant, tenantsOf } from '@lockstep/tenants';
 import type { Identified } from '../clients/identify.ts';
 
 /** A caller that has proved to be a tenant. */

@@ -1,10 +1,13 @@
 // A tenant's commands carry its principal, so apply checks them like those of its other clients.
 
-import { decodeCommand, encodeCommand } from '@lockstep/model';
-import { SINCE } from '@lockstep/model/internal';
+import { decodeCommand, encodeCommand, SINCE } from '@lockstep/model';
 import { type Replica, submitted } from '@lockstep/replica';
-import { type CommandOutcome, TENANT_FULL } from '@lockstep/state-machine';
-import { CHANGED_MEANWHILE, type Condition } from '@lockstep/state-machine/internal';
+import {
+  CHANGED_MEANWHILE,
+  type CommandOutcome,
+  type Condition,
+  TENANT_FULL,
+} from '@lockstep/state-machine';
 import { reasonOf } from '../audit.ts';
 import { withAdminAuthor } from '../changes/authors.ts';
 import { AdminCaller } from '../clients/admin-caller.ts';

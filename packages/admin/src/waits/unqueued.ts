@@ -1,6 +1,6 @@
 // Asks all members which of their clients wait for a lock outside its queue.
 import type { ByteString } from '@lockstep/model';
-import { SINCE } from '@lockstep/model/internal';
+import { SINCE } from '@lockstep/model';
 import type { LockParty, Replica, UnqueuedWaiter } from '@lockstep/replica';
 import type { ClientIdentity } from '../api.ts';
 import { identityOf } from '../clients/identity.ts';

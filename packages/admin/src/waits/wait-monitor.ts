@@ -1,7 +1,7 @@
 // Samples the locks that have waiters, so that taking and releasing a lock costs nothing more.
 // A wait lasts for as long as both its waiter and the lock's holders stay the same.
 
-import { createSlicer, settled } from '@lockstep/listener/internal';
+import { createSlicer, settled } from '@lockstep/listener';
 import { type ByteString, mapSliced, type Sliced } from '@lockstep/model';
 import type { LockParty } from '@lockstep/replica';
 import type { Alarm, ClientIdentity } from '../api.ts';

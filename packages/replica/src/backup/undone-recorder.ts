@@ -1,4 +1,4 @@
-import { dueUndoneRecord } from '@lockstep/state-machine/internal';
+import { dueUndoneRecord } from '@lockstep/state-machine';
 import type { Replica } from '../contract.ts';
 
 /** Submits what a restore below level 5 undid, so that members who joined later learn of it. */

@@ -1,5 +1,5 @@
 import { type ByteString, type CheckpointChange, writeByteString } from '@lockstep/model';
-import { KeyTable } from '@lockstep/state-machine/internal';
+import { KeyTable } from '@lockstep/state-machine';
 
 interface Row {
   readonly key: ByteString;

@@ -1,5 +1,5 @@
 import type { Clock, Index } from '@lockstep/model';
-import { ARRIVAL_RESOLUTION_MS, type Arrival, FREEZE_MS } from '@lockstep/model/internal';
+import { ARRIVAL_RESOLUTION_MS, type Arrival, FREEZE_MS } from '@lockstep/model';
 import { FreezeWatch } from './freeze-watch.ts';
 
 /**

@@ -18,8 +18,18 @@
 //
 // Its `Demand` says which budget must have room. A long request needs spacing.ts to have room.
 // While the log stalls, a command that has waited for the request timeout fails here.
-import { invariant, LockstepError, probe, type Sequence, type Sliced } from '@lockstep/model';
-import { countLate, countWork, LATE_MS, takeWork, WORK } from '@lockstep/model/internal';
+import {
+  countLate,
+  countWork,
+  invariant,
+  LATE_MS,
+  LockstepError,
+  probe,
+  type Sequence,
+  type Sliced,
+  takeWork,
+  WORK,
+} from '@lockstep/model';
 import type { Budget } from './budget.ts';
 import type { Client, ClientHost } from './client.ts';
 import { CostClass, nextPeak } from './cost-classes.ts';

@@ -1,12 +1,14 @@
-import { type Clock, probe, type Timer } from '@lockstep/model';
 import {
   type Arrival,
   BACKLOG_MS_MAX,
   BACKLOG_MS_MIN,
+  type Clock,
   LATE_MS,
   POLL_MS,
+  probe,
   SETTLING_MS,
-} from '@lockstep/model/internal';
+  type Timer,
+} from '@lockstep/model';
 
 /** The first timer may precede any poll. A socket reports its end one poll after its data. */
 const POLLS = 2;

@@ -1,4 +1,4 @@
-import { type Arrival, RESUMING_MS } from '@lockstep/model/internal';
+import { type Arrival, RESUMING_MS } from '@lockstep/model';
 import type { Arrivals } from './arrivals.ts';
 
 /** Further chunks count as part of the last one, which makes them older than they are. */

@@ -1,5 +1,4 @@
-import type { LockstepError, MemberId, Sequence } from '@lockstep/model';
-import type { Arrival } from '@lockstep/model/internal';
+import type { Arrival, LockstepError, MemberId, Sequence } from '@lockstep/model';
 import type { CommandOutcome } from '@lockstep/state-machine';
 import type { Arrivals } from './arrivals.ts';
 

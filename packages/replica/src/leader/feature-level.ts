@@ -1,4 +1,4 @@
-import { SINCE } from '@lockstep/model/internal';
+import { SINCE } from '@lockstep/model';
 import {
   encodeInitialFeatureLevel,
   FEATURE_LEVEL,

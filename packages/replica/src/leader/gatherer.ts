@@ -1,6 +1,14 @@
-import { type MemberId, NO_MEMBER, probe, type RenewalGroup, type Timer } from '@lockstep/model';
-import { LATE_MS, REPORT_MS, SINCE } from '@lockstep/model/internal';
-import { LATE_REQUEST_AGE_OPTION, LATE_REQUESTS_OPTION } from '@lockstep/state-machine/internal';
+import {
+  LATE_MS,
+  type MemberId,
+  NO_MEMBER,
+  probe,
+  REPORT_MS,
+  type RenewalGroup,
+  SINCE,
+  type Timer,
+} from '@lockstep/model';
+import { LATE_REQUEST_AGE_OPTION, LATE_REQUESTS_OPTION } from '@lockstep/state-machine';
 import type { Data, Requests } from '../host.ts';
 import { DOUBTS, encodeDoubts } from '../requests/departures.ts';
 import type { Withdrawal } from '../requests/forwarder.ts';

@@ -1,5 +1,12 @@
-import { type Index, LeaseKind, type MemberId } from '@lockstep/model';
-import { NONE, SINCE, UNREACHABLE_ELECTIONS, withItem } from '@lockstep/model/internal';
+import {
+  type Index,
+  LeaseKind,
+  type MemberId,
+  NONE,
+  SINCE,
+  UNREACHABLE_ELECTIONS,
+  withItem,
+} from '@lockstep/model';
 import type { Arrivals } from '../clients/arrivals.ts';
 import type { Consensus, Data, Host, Peers } from '../host.ts';
 import type { Contact } from '../membership/contact.ts';

@@ -1,7 +1,6 @@
 import type { ByteString, ClusterTimeMs, LeaseHandle, Sliced, Token } from '@lockstep/model';
-import { bisect } from '@lockstep/model/internal';
-import { ForcedRelease, type Lease, type StateView } from '@lockstep/state-machine';
-import { KeyTable } from '@lockstep/state-machine/internal';
+import { bisect } from '@lockstep/model';
+import { ForcedRelease, KeyTable, type Lease, type StateView } from '@lockstep/state-machine';
 import type { LockEnding, LockObserver, LockParty, LockSummary } from './inspector.ts';
 
 /** A record with which a client holds a lock or waits for it. */

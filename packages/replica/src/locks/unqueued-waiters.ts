@@ -1,6 +1,6 @@
 // Clients that poll for a lock store nothing, so only their own member can know that they wait.
 import type { ByteString, LeaseHandle, Token } from '@lockstep/model';
-import { setBounded } from '@lockstep/model/internal';
+import { setBounded } from '@lockstep/model';
 import type { Client } from '../clients/client.ts';
 
 /** A client of this member that waits for a lock outside the lock's queue. */

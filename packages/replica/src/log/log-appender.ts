@@ -1,5 +1,4 @@
-import { invariant } from '@lockstep/model';
-import { NONE, Queue, withItem } from '@lockstep/model/internal';
+import { invariant, NONE, Queue, withItem } from '@lockstep/model';
 import type { AppendTask } from '@lockstep/raft';
 import type { LogStore } from '@lockstep/storage';
 

@@ -1,5 +1,5 @@
 import type { MemberId, Timer } from '@lockstep/model';
-import { watchWork } from '@lockstep/model/internal';
+import { watchWork } from '@lockstep/model';
 import { encodeFrame, type PeerMessage } from '@lockstep/transport';
 import type { Consensus, Host } from '../host.ts';
 import type { StallMeter } from '../leader/stall-meter.ts';

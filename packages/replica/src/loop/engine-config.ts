@@ -1,5 +1,4 @@
-import { type LinkInfo, type MemberId, probe } from '@lockstep/model';
-import { SINCE } from '@lockstep/model/internal';
+import { type LinkInfo, type MemberId, probe, SINCE } from '@lockstep/model';
 import type { Contradiction, RaftConfig } from '@lockstep/raft';
 import type { Data } from '../host.ts';
 import type { LeaderHealth } from '../leader/leader-health.ts';

@@ -1,5 +1,12 @@
-import { invariant, type MemberId, NO_MEMBER, probe, type Timer } from '@lockstep/model';
-import { every, LATE_MS } from '@lockstep/model/internal';
+import {
+  every,
+  invariant,
+  LATE_MS,
+  type MemberId,
+  NO_MEMBER,
+  probe,
+  type Timer,
+} from '@lockstep/model';
 import type { Ready } from '@lockstep/raft';
 import type { LoopControl } from '../host.ts';
 import { hastenFirstElection } from '../leader/first-election.ts';

@@ -1,5 +1,4 @@
-import { entryStamps, type Index, type MemberId, NO_MEMBER } from '@lockstep/model';
-import { Queue } from '@lockstep/model/internal';
+import { entryStamps, type Index, type MemberId, NO_MEMBER, Queue } from '@lockstep/model';
 import type { AppendTask, Ready } from '@lockstep/raft';
 import { type Replica, type ReplicaObserver, readIndex } from '../contract.ts';
 import type { Consensus, Data, Host, Peers } from '../host.ts';

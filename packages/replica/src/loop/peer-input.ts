@@ -4,8 +4,8 @@ import {
   type MemberId,
   type NetworkHandler,
   probe,
+  Queue,
 } from '@lockstep/model';
-import { Queue } from '@lockstep/model/internal';
 import type { Message } from '@lockstep/raft';
 import { decodeFrame, type PeerMessage, type SnapshotMessage } from '@lockstep/transport';
 import { hastenFirstElection } from '../leader/first-election.ts';

@@ -1,5 +1,5 @@
 import type { MemberId, Network } from '@lockstep/model';
-import { NONE, withItem } from '@lockstep/model/internal';
+import { NONE, withItem } from '@lockstep/model';
 import { encodeFrame, type PeerMessage } from '@lockstep/transport';
 
 /** A frame counts only when it is whole, so a catch-up is cut into frames of about this size. */

@@ -6,8 +6,8 @@ import {
   LockstepError,
   type MemberId,
   probe,
+  SINCE,
 } from '@lockstep/model';
-import { SINCE } from '@lockstep/model/internal';
 import type { Configuration } from '@lockstep/raft';
 import type { CommandOutcome, HelloOutcome, StateMachine } from '@lockstep/state-machine';
 import type { Host, Requests } from '../host.ts';

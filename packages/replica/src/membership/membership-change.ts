@@ -1,5 +1,4 @@
-import { type Clock, LockstepError, type MemberId, type Random } from '@lockstep/model';
-import { SINCE } from '@lockstep/model/internal';
+import { type Clock, LockstepError, type MemberId, type Random, SINCE } from '@lockstep/model';
 import {
   addRefusal,
   encodeAddMember,

@@ -8,10 +8,10 @@ import {
   NO_MEMBER,
   type PeerAddress,
   probe,
+  SINCE,
   utf8Bytes,
   utf8Text,
 } from '@lockstep/model';
-import { SINCE } from '@lockstep/model/internal';
 import type { Configuration } from '@lockstep/raft';
 import { hasStarted } from '@lockstep/state-machine';
 import { readConfiguration, writeConfiguration } from '../checkpoint/configuration-format.ts';

@@ -14,10 +14,11 @@ import {
   type DataIdentity,
   LevelCheckpointDirectory,
   lockDirectory,
+  makeDurableDirectory,
   NodeFileSystem,
   openWal,
+  refuseIncomplete,
 } from '@lockstep/storage';
-import { makeDurableDirectory, refuseIncomplete } from '@lockstep/storage/internal';
 import { type Mesh, openMesh } from '@lockstep/transport';
 import type { CreateEngine } from '../engine.ts';
 import {

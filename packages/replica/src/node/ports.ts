@@ -3,7 +3,7 @@ import './optimizer.ts';
 import { randomFillSync } from 'node:crypto';
 import { performance } from 'node:perf_hooks';
 import type { Clock, Random, Scheduler, Timer } from '@lockstep/model';
-import { watchOtherWork } from '@lockstep/model/internal';
+import { watchOtherWork } from '@lockstep/model';
 import { Pulse } from './pulse.ts';
 
 /** Node fires a timer with a longer delay at once. */

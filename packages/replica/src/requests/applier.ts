@@ -1,5 +1,12 @@
-import { type Clock, decodeEntry, type Index, invariant, LIMITS } from '@lockstep/model';
-import { Queue, takeWork } from '@lockstep/model/internal';
+import {
+  type Clock,
+  decodeEntry,
+  type Index,
+  invariant,
+  LIMITS,
+  Queue,
+  takeWork,
+} from '@lockstep/model';
 import { type Configuration, type Entry, EntryType } from '@lockstep/raft';
 import type { ApplySink, StateMachine } from '@lockstep/state-machine';
 import type { CheckpointWriter } from '../checkpoint/checkpoint-writer.ts';

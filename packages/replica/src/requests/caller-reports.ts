@@ -1,6 +1,6 @@
 // The origin's step for late requests. The model's late/rules.ts explains all steps.
 import type { Incarnation, Sequence } from '@lockstep/model';
-import { type Arrival, callerState, LATE_MS, REPORT_MS } from '@lockstep/model/internal';
+import { type Arrival, callerState, LATE_MS, REPORT_MS } from '@lockstep/model';
 import type { Caller } from '../contract.ts';
 import { BROKEN, type Departures, type Doubt, isSameDoubt, NO_PIPELINE } from './departures.ts';
 import type { PendingCommands } from './pending-commands.ts';

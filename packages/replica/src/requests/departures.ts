@@ -1,4 +1,6 @@
 // Only a command's origin knows whether its caller still waits, so it reports that to the leader.
+
+import type { CallerState } from '@lockstep/model';
 import {
   BinaryFormatError,
   BinaryReader,
@@ -6,7 +8,6 @@ import {
   type Incarnation,
   type Sequence,
 } from '@lockstep/model';
-import type { CallerState } from '@lockstep/model/internal';
 
 /** The name of that gossip. */
 export const DOUBTS = ':doubts';

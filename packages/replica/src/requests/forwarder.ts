@@ -1,18 +1,22 @@
 import {
+  type Arrival,
+  countLate,
   type Incarnation,
   invariant,
   LIMITS,
   LockstepError,
   type MemberId,
   NO_MEMBER,
+  NONE,
   probe,
+  RUN_SPAN_MS,
   type Run,
   type Sequence,
   type Term,
+  withItem,
 } from '@lockstep/model';
-import { type Arrival, countLate, NONE, RUN_SPAN_MS, withItem } from '@lockstep/model/internal';
 import type { CommandOutcome } from '@lockstep/state-machine';
-import { leavesHole } from '@lockstep/state-machine/internal';
+import { leavesHole } from '@lockstep/state-machine';
 import type { CommandWaiter } from '../contract.ts';
 import { CallerReports, wouldLeaveHole } from './caller-reports.ts';
 import { type PendingCommand, PendingCommands } from './pending-commands.ts';

@@ -1,6 +1,7 @@
 // The report of departures.ts, as members send it below feature level 9.
+
+import type { CallerState } from '@lockstep/model';
 import { BinaryReader, BinaryWriter, type Sequence } from '@lockstep/model';
-import type { CallerState } from '@lockstep/model/internal';
 import { type Departures, type Doubt, NO_PIPELINE } from './departures.ts';
 
 /** The name of that gossip. */

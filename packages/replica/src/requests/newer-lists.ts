@@ -1,9 +1,16 @@
 // Packs the newer changes of an entry's judged runs into `LogEntry.newer`. Runs share lists of
 // hashes: each has the start of its list, and the number of hashes that concern it.
-import { type LogEntry, type MemberId, probe } from '@lockstep/model';
-import { hasDeparted, NONE, SINCE, storedState } from '@lockstep/model/internal';
+import {
+  hasDeparted,
+  type LogEntry,
+  type MemberId,
+  NONE,
+  probe,
+  SINCE,
+  storedState,
+} from '@lockstep/model';
 import type { StateMachine } from '@lockstep/state-machine';
-import { LATE_REQUESTS_OPTION } from '@lockstep/state-machine/internal';
+import { LATE_REQUESTS_OPTION } from '@lockstep/state-machine';
 import type { DatedRun, RecentChanges } from './recent-changes.ts';
 
 type Cluster = Pick<StateMachine, 'revision' | 'featureLevel' | 'option'>;

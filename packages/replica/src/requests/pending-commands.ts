@@ -1,5 +1,5 @@
+import type { Arrival } from '@lockstep/model';
 import { EMPTY_BYTES, invariant, type Sequence } from '@lockstep/model';
-import type { Arrival } from '@lockstep/model/internal';
 import type { Caller, CommandWaiter } from '../contract.ts';
 
 /** A command of this member that has a sequence and is not yet known to be applied. */

@@ -1,4 +1,5 @@
 import {
+  type Arrival,
   EntryKind,
   encodeEntry,
   type Incarnation,
@@ -7,13 +8,15 @@ import {
   type LinkInfo,
   type LogEntry,
   type MemberId,
+  NONE,
   probe,
+  Queue,
   type RenewalGroup,
   type Run,
   type Sequence,
   type Term,
+  withItem,
 } from '@lockstep/model';
-import { type Arrival, NONE, Queue, withItem } from '@lockstep/model/internal';
 import type { ProposeResult } from '@lockstep/raft';
 import type { Engine } from '../engine.ts';
 import type { Batch, RunQueue } from './run-queue.ts';

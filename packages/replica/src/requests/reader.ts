@@ -4,9 +4,11 @@ import {
   LIMITS,
   LockstepError,
   type MemberId,
+  NONE,
   probe,
+  withItem,
+  withoutFirst,
 } from '@lockstep/model';
-import { NONE, withItem, withoutFirst } from '@lockstep/model/internal';
 import type { ReadContext, ReadState } from '@lockstep/raft';
 import type { ReadIndexWaiter } from '../contract.ts';
 import type { Engine } from '../engine.ts';

@@ -7,9 +7,9 @@ import {
   hasDeparted,
   Queue,
   undoes,
-} from '@lockstep/model/internal';
+} from '@lockstep/model';
 import type { AppliedTransaction, StateEvent, StateView } from '@lockstep/state-machine';
-import { type Protector, protect } from '@lockstep/state-machine/internal';
+import { type Protector, protect } from '@lockstep/state-machine';
 import { type Change, ChangeRing, type Place } from './change-ring.ts';
 import type { Doubt } from './departures.ts';
 

@@ -1,25 +1,23 @@
 import {
-  EMPTY_BYTES,
-  type Index,
-  invariant,
-  LIMITS,
-  type LogEntry,
-  type MemberId,
-  probe,
-  type Run,
-} from '@lockstep/model';
-import {
   type Arrival,
   awaitsReport,
   CLOSE_MS,
+  EMPTY_BYTES,
   FRESH_MS,
   hasDeparted,
+  type Index,
+  invariant,
   LAGGING_MS_MAX,
   LATE_MS,
+  LIMITS,
+  type LogEntry,
+  type MemberId,
   NONE,
+  probe,
+  type Run,
   undoes,
   withItem,
-} from '@lockstep/model/internal';
+} from '@lockstep/model';
 import type { StateMachine } from '@lockstep/state-machine';
 import { BROKEN, type Departures, isSameDoubt, NO_DOUBT, NO_PIPELINE } from './departures.ts';
 import { listNewer, ruleOf } from './newer-lists.ts';

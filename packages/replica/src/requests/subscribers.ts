@@ -1,5 +1,5 @@
 import type { MemberId, Revision } from '@lockstep/model';
-import { noteProgress, WORK } from '@lockstep/model/internal';
+import { noteProgress, WORK } from '@lockstep/model';
 import type { AppliedTransaction } from '@lockstep/state-machine';
 import type { EventSink } from '../contract.ts';
 

@@ -5,7 +5,7 @@
 // early for an older one's sake. But none waits for more than twice the timeout. With 7 s, and
 // requests at 0 and 3 s, both fail at 10 s. If the client goes on sending, all fail at 14 s.
 import type { Sequence } from '@lockstep/model';
-import { NONE } from '@lockstep/model/internal';
+import { NONE } from '@lockstep/model';
 import type { PendingCommand, PendingCommands } from './pending-commands.ts';
 
 const NEVER = Number.POSITIVE_INFINITY;

@@ -1,5 +1,4 @@
 export { encodePosition, POSITION_KEY } from '../checkpoint/checkpoint-writer.ts';
-export { LocalImage } from '../deprecated.ts';
 export { type EngineRule, engineContract } from './engine-contract.ts';
 export { LocalCheckpoint } from './local-checkpoint.ts';
 export {

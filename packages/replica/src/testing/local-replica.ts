@@ -14,8 +14,8 @@ import {
   type Scheduler,
   type Sequence,
   type Timer,
+  takeWork,
 } from '@lockstep/model';
-import { takeWork } from '@lockstep/model/internal';
 import {
   type ApplySink,
   type CommandOutcome,

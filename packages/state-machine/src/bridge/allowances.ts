@@ -4,10 +4,10 @@ import {
   BinaryWriter,
   type ByteString,
   ProcedureFamily,
+  SINCE,
   UnknownFormatError,
   writeCommandHead,
 } from '@lockstep/model';
-import { SINCE } from '@lockstep/model/internal';
 import type { KeyspaceDefinition, Procedure, StateReader } from '../contract.ts';
 import { BINDINGS } from './bindings.ts';
 

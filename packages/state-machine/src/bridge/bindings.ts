@@ -1,6 +1,5 @@
 import type { BinaryReader, BinaryWriter, ByteString } from '@lockstep/model';
-import { UnknownFormatError } from '@lockstep/model';
-import { SINCE } from '@lockstep/model/internal';
+import { SINCE, UnknownFormatError } from '@lockstep/model';
 import type { KeyspaceDefinition, KeyspaceIndex, LiveRecord, StateReader } from '../contract.ts';
 
 export const LOCATION_BYTES_MAX = 1024;

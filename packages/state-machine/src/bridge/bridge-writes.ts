@@ -1,5 +1,4 @@
-import { type ByteString, invariant, NameMap, probe, type Token } from '@lockstep/model';
-import { SINCE } from '@lockstep/model/internal';
+import { type ByteString, invariant, NameMap, probe, SINCE, type Token } from '@lockstep/model';
 import type {
   AnyKeyspace,
   ChangeEvent,

@@ -1,5 +1,4 @@
-import { type ByteString, invariant, type Token } from '@lockstep/model';
-import { SINCE } from '@lockstep/model/internal';
+import { type ByteString, invariant, SINCE, type Token } from '@lockstep/model';
 import type { ClusterOption, KeyPlace, PlaceKind } from '../contract.ts';
 import type { MachineTransaction } from '../transaction/transaction.ts';
 import type { BridgedLock } from './bindings.ts';

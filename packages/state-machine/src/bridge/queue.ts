@@ -1,10 +1,10 @@
 import {
   type ByteString,
   type ClusterTimeMs,
+  SINCE,
   type Token,
   UnknownFormatError,
 } from '@lockstep/model';
-import { SINCE } from '@lockstep/model/internal';
 import type { AnyKeyspace, BridgeHead, KeyspaceDefinition, StateReader } from '../contract.ts';
 import { u32Key } from '../records/checkpoint-rows.ts';
 import { bindingIndex, hasBindings, type LockPlace } from './bindings.ts';

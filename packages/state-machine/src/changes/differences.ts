@@ -1,6 +1,5 @@
 // What a transaction has done to the tracked keys. All members must find the same, in one order.
-import { type ByteString, EMPTY_BYTES, equalBytes, NameMap } from '@lockstep/model';
-import { SINCE } from '@lockstep/model/internal';
+import { type ByteString, EMPTY_BYTES, equalBytes, NameMap, SINCE } from '@lockstep/model';
 import type { Setting } from '../contract/setting.ts';
 import type {
   AnyKeyspace,

@@ -1,5 +1,10 @@
-import { BinaryWriter, type ByteString, ProcedureFamily, writeCommandHead } from '@lockstep/model';
-import { SINCE } from '@lockstep/model/internal';
+import {
+  BinaryWriter,
+  type ByteString,
+  ProcedureFamily,
+  SINCE,
+  writeCommandHead,
+} from '@lockstep/model';
 import type { Procedure } from '../contract.ts';
 import type { MachineTransaction } from '../transaction/transaction.ts';
 import { Cause, noteGap } from './gaps.ts';

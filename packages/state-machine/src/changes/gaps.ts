@@ -1,7 +1,7 @@
 // Says for which keys versions were dropped, so that no rollback takes them for unchanged. The list
 // is bounded: when it is full, neighbours are merged into their common prefix.
 import type { ByteString } from '@lockstep/model';
-import { bisect, SINCE } from '@lockstep/model/internal';
+import { bisect, SINCE } from '@lockstep/model';
 import type {
   AnyKeyspace,
   KeyspaceDefinition,

@@ -1,7 +1,7 @@
 // When the state began to keep the changes, and which times a restore has undone. It is an option
 // that no extension declares, and is written only if a prefix is tracked.
 import type { Revision, WallTimeMs } from '@lockstep/model';
-import { SINCE } from '@lockstep/model/internal';
+import { SINCE } from '@lockstep/model';
 import type { ClusterOption, StateReader, Transaction } from '../contract.ts';
 import { trackedOf } from './tracked.ts';
 

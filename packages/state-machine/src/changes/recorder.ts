@@ -1,7 +1,6 @@
 // Keeps the versions of tracked keys. They count against no limit, so they never cause a refusal.
 // Instead, they may use only the room that the data leaves.
-import { type ClusterTimeMs, EMPTY_BYTES, toByteString } from '@lockstep/model';
-import { SINCE } from '@lockstep/model/internal';
+import { type ClusterTimeMs, EMPTY_BYTES, SINCE, toByteString } from '@lockstep/model';
 import type {
   AnyKeyspace,
   AppliedTransaction,

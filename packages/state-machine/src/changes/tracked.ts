@@ -5,10 +5,10 @@ import {
   type ByteString,
   ProcedureFamily,
   type Revision,
+  SINCE,
   type WallTimeMs,
   writeCommandHead,
 } from '@lockstep/model';
-import { SINCE } from '@lockstep/model/internal';
 import type { AppliedTransaction, ClusterOption, Procedure, StateReader } from '../contract.ts';
 
 const TRACK = ProcedureFamily.System + 18;

@@ -4,12 +4,12 @@ import {
   type ClusterTimeMs,
   type MemberId,
   type Revision,
+  SINCE,
   UnknownFormatError,
   utf8Bytes,
   utf8Text,
   type WallTimeMs,
 } from '@lockstep/model';
-import { SINCE } from '@lockstep/model/internal';
 import type {
   AnyKeyspace,
   KeyspaceDefinition,

@@ -4,12 +4,12 @@ import {
   byteStringFrom,
   InvariantError,
   invariant,
+  quotedKey,
   runWhole,
   type Sliced,
   toByteString,
   UnknownFormatError,
 } from '@lockstep/model';
-import { quotedKey } from '@lockstep/model/internal';
 import type { LiveRecord } from '../contract.ts';
 import { CHECK_BYTES, RowWriter, type SystemRow, Table } from '../records/checkpoint-rows.ts';
 import { Generation, type KeyspaceTable } from '../records/keyspace.ts';

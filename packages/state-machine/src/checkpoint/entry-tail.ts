@@ -1,5 +1,4 @@
-import { type Index, invariant, type Term } from '@lockstep/model';
-import { costlyInvariants, SINCE } from '@lockstep/model/internal';
+import { costlyInvariants, type Index, invariant, SINCE, type Term } from '@lockstep/model';
 import type { SystemRow } from '../records/checkpoint-rows.ts';
 import type { CompactionSink, HistoryTable } from '../records/history.ts';
 import type { KeyspaceTable } from '../records/keyspace.ts';

@@ -1,12 +1,12 @@
 import {
   BinaryWriter,
   type ByteString,
+  SINCE,
   type Token,
   utf8Bytes,
   utf8Text,
   writeCommandHead,
 } from '@lockstep/model';
-import { SINCE } from '@lockstep/model/internal';
 import type { Procedure, Transaction } from '../contract.ts';
 
 /** One holder of a lock: its record, and the token that the record must still have. */

@@ -1,5 +1,4 @@
-import { type ByteString, invariant, type MemberId } from '@lockstep/model';
-import { SINCE } from '@lockstep/model/internal';
+import { type ByteString, invariant, type MemberId, SINCE } from '@lockstep/model';
 import type { AnyKeyspace, LiveRecord, Transaction } from '../contract.ts';
 import type { LockClaim } from '../records/lock-claim.ts';
 

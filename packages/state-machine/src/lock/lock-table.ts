@@ -4,10 +4,10 @@ import {
   EMPTY_BYTES,
   invariant,
   type LeaseHandle,
+  SINCE,
   type Token,
   type WallTimeMs,
 } from '@lockstep/model';
-import { SINCE } from '@lockstep/model/internal';
 import type { AnyKeyspace, LiveRecord, StateReader, Transaction, Waiter } from '../contract.ts';
 import {
   claimantOf,

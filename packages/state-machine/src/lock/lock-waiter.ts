@@ -1,5 +1,5 @@
 import type { ByteString, Token } from '@lockstep/model';
-import { SINCE } from '@lockstep/model/internal';
+import { SINCE } from '@lockstep/model';
 import { type Transaction, WAITER_CANCELLED, type Waiter, type WaiterKind } from '../contract.ts';
 import {
   claimantOf,

@@ -1,5 +1,5 @@
 import type { ByteString } from '@lockstep/model';
-import { countWork, WORK } from '@lockstep/model/internal';
+import { countWork, WORK } from '@lockstep/model';
 import sortedBTree from 'sorted-btree';
 import { bulkLoad } from 'sorted-btree/extended/bulkLoad.js';
 

@@ -1,5 +1,5 @@
 import type { Revision } from '@lockstep/model';
-import { bisect } from '@lockstep/model/internal';
+import { bisect } from '@lockstep/model';
 import type { VersionedSlot } from './slot.ts';
 
 const CHUNK = 1024;

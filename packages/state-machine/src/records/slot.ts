@@ -1,5 +1,5 @@
 import type { ByteString, ClusterTimeMs, Revision } from '@lockstep/model';
-import { bisect } from '@lockstep/model/internal';
+import { bisect } from '@lockstep/model';
 import type { LiveRecord } from '../contract.ts';
 import { NOT_TIMED, type Timed } from './deadline-index.ts';
 import type { Generation } from './keyspace.ts';

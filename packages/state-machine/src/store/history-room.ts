@@ -1,7 +1,7 @@
 // Without an explicit retention, history may use only the room that nothing else needs.
 
 import type { Revision } from '@lockstep/model';
-import { SINCE } from '@lockstep/model/internal';
+import { SINCE } from '@lockstep/model';
 import type { AnyKeyspace, StateReader, Transaction } from '../contract.ts';
 import type { CompactedChanges, CompactedWatch, HistoryTable } from '../records/history.ts';
 import type { KeyspaceTable } from '../records/keyspace.ts';

@@ -4,11 +4,12 @@ import {
   type ByteString,
   fromByteString,
   InvariantError,
+  LATE_REQUEST_AGE_MS,
+  SINCE,
   toByteString,
   utf8Bytes,
   utf8Text,
 } from '@lockstep/model';
-import { LATE_REQUEST_AGE_MS, SINCE } from '@lockstep/model/internal';
 import type { ClusterOption } from '../contract.ts';
 import { SystemRow, Table } from '../records/checkpoint-rows.ts';
 

@@ -1,5 +1,11 @@
-import { InvariantError, invariant, type LeaseKind } from '@lockstep/model';
-import { HAS_ANNOTATION, isAnnotated, SINCE } from '@lockstep/model/internal';
+import {
+  HAS_ANNOTATION,
+  InvariantError,
+  invariant,
+  isAnnotated,
+  type LeaseKind,
+  SINCE,
+} from '@lockstep/model';
 import type {
   AnyProcedure,
   ClusterOption,

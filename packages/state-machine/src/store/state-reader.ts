@@ -8,8 +8,7 @@ import type {
   Token,
   WallTimeMs,
 } from '@lockstep/model';
-import { invariant } from '@lockstep/model';
-import { countWork, SINCE, WORK } from '@lockstep/model/internal';
+import { countWork, invariant, SINCE, WORK } from '@lockstep/model';
 import type {
   AnyKeyspace,
   BridgeHead,

@@ -2,6 +2,7 @@ import {
   type BinaryWriter,
   type ByteString,
   type ClusterTimeMs,
+  FEATURE_LEVEL,
   type Index,
   InvariantError,
   invariant,
@@ -13,7 +14,6 @@ import {
   UnknownFormatError,
   type WallTimeMs,
 } from '@lockstep/model';
-import { FEATURE_LEVEL } from '@lockstep/model/internal';
 import type {
   AnyKeyspace,
   BridgeHead,

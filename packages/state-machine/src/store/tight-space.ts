@@ -1,4 +1,4 @@
-import { SINCE } from '@lockstep/model/internal';
+import { SINCE } from '@lockstep/model';
 import { TENANTS_SHARE } from '../contract.ts';
 import type { Store } from './store.ts';
 

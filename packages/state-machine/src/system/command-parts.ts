@@ -6,6 +6,8 @@
 // other command. So the command is still one transaction, and has no effect before its last part.
 // That part has the whole command's checksum, so parts of two commands are never joined.
 import {
+  annotated,
+  annotationOf,
   BinaryFormatError,
   BinaryReader,
   BinaryWriter,
@@ -16,9 +18,9 @@ import {
   EMPTY_BYTES,
   type MemberId,
   ProcedureFamily,
+  SINCE,
   writeCommandHead,
 } from '@lockstep/model';
-import { annotated, annotationOf, SINCE } from '@lockstep/model/internal';
 import type {
   Extension,
   KeyspaceDefinition,

@@ -4,13 +4,13 @@ import {
   EMPTY_BYTES,
   type Incarnation,
   LeaseKind,
+  MEMBER_LEASE_ELECTIONS,
   type MemberId,
   ProcedureFamily,
   utf8Bytes,
   utf8Text,
   writeCommandHead,
 } from '@lockstep/model';
-import { MEMBER_LEASE_ELECTIONS } from '@lockstep/model/internal';
 import type { Procedure, Transaction } from '../contract.ts';
 import { decodePublished, encodePublished, type MemberRow } from '../store/member-table.ts';
 import { ELECTION_TIMEOUT_OPTION } from '../store/option-table.ts';

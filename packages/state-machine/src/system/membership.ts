@@ -4,11 +4,11 @@ import {
   LeaseKind,
   type MemberId,
   ProcedureFamily,
+  SINCE,
   utf8Bytes,
   utf8Text,
   writeCommandHead,
 } from '@lockstep/model';
-import { SINCE } from '@lockstep/model/internal';
 import type { AnyProcedure, Procedure, Transaction } from '../contract.ts';
 import { MemberRow, newMember, updatedMember } from '../store/member-table.ts';
 import { REMOVED_MEMBERS_MAX, RemovedRow } from '../store/removed-table.ts';

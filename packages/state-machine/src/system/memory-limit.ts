@@ -1,5 +1,4 @@
-import { BinaryWriter, ProcedureFamily, writeCommandHead } from '@lockstep/model';
-import { SINCE } from '@lockstep/model/internal';
+import { BinaryWriter, ProcedureFamily, SINCE, writeCommandHead } from '@lockstep/model';
 import type { Procedure } from '../contract.ts';
 import type { MachineTransaction } from '../transaction/transaction.ts';
 import { setMember } from './hello.ts';

@@ -2,11 +2,11 @@ import {
   BinaryWriter,
   type MemberId,
   ProcedureFamily,
+  SINCE,
   utf8Bytes,
   utf8Text,
   writeCommandHead,
 } from '@lockstep/model';
-import { SINCE } from '@lockstep/model/internal';
 import type { Procedure } from '../contract.ts';
 import type { MachineTransaction } from '../transaction/transaction.ts';
 import { setMember } from './hello.ts';

@@ -6,11 +6,11 @@ import {
   ProcedureFamily,
   type Revision,
   type Sequence,
+  SINCE,
   utf8Bytes,
   utf8Text,
   writeCommandHead,
 } from '@lockstep/model';
-import { SINCE } from '@lockstep/model/internal';
 import { noteLevel } from '../changes/periods.ts';
 import type { AnyProcedure, ClusterOption, Procedure, Transaction } from '../contract.ts';
 import { acceptsOption } from '../store/option-range.ts';

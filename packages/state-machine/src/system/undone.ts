@@ -9,11 +9,11 @@ import {
   type LeaseHandle,
   ProcedureFamily,
   type Revision,
+  SINCE,
   utf8Bytes,
   utf8Text,
   writeCommandHead,
 } from '@lockstep/model';
-import { SINCE } from '@lockstep/model/internal';
 import { beginRestore } from '../changes/periods.ts';
 import type { ClusterOption, Procedure, StateReader, Transaction } from '../contract.ts';
 import type { MachineTransaction } from '../transaction/transaction.ts';

@@ -1,6 +1,6 @@
 // History counts against no tenant's quota, so one tenant's rewrites could fill the cluster.
 
-import { SINCE } from '@lockstep/model/internal';
+import { SINCE } from '@lockstep/model';
 import type { KeyspaceTable } from '../records/keyspace.ts';
 import { MEMORY_COST, recordMemory } from '../records/memory-cost.ts';
 import { crowding } from '../store/history-room.ts';

@@ -1,6 +1,6 @@
 // What adapters need to bound the keyspaces that tenants share. See docs/decisions/0018-tenants.md.
 import type { LeaseHandle, WallTimeMs } from '@lockstep/model';
-import { SINCE } from '@lockstep/model/internal';
+import { SINCE } from '@lockstep/model';
 import type { AnyKeyspace, StateReader, TenantId, Transaction } from '../contract.ts';
 import { recordMemory } from '../records/memory-cost.ts';
 import type { MachineTransaction } from '../transaction/transaction.ts';

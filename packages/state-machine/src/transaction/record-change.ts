@@ -1,5 +1,5 @@
 import type { ByteString, Revision } from '@lockstep/model';
-import { countWork, WORK } from '@lockstep/model/internal';
+import { countWork, WORK } from '@lockstep/model';
 import type { AnyKeyspace, ChangeEvent, LiveRecord, LockNote } from '../contract.ts';
 import type { HistoryTable } from '../records/history.ts';
 import { recordMemory } from '../records/memory-cost.ts';

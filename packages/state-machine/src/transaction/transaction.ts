@@ -3,20 +3,22 @@ import {
   type ClusterTimeMs,
   type CommandSession,
   copyBytes,
+  countWork,
   type Incarnation,
   type Index,
   invariant,
   type LeaseHandle,
   type LeaseKind,
   type MemberId,
+  noteProgress,
   type Principal,
   probe,
   type Revision,
   type Sequence,
   type Term,
   type Token,
+  WORK,
 } from '@lockstep/model';
-import { countWork, noteProgress, WORK } from '@lockstep/model/internal';
 import {
   type AnyKeyspace,
   BudgetExceeded,

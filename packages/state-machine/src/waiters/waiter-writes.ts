@@ -5,8 +5,8 @@ import {
   invariant,
   NameMap,
   probe,
+  SINCE,
 } from '@lockstep/model';
-import { SINCE } from '@lockstep/model/internal';
 import { type AnyKeyspace, WAITER_CANCELLED } from '../contract.ts';
 import type { KeyspaceTable } from '../records/keyspace.ts';
 import { WaiterRow } from '../records/wait-queue.ts';

@@ -1,10 +1,3 @@
-export {
-  type ImageFixture,
-  MemoryImageDirectory,
-  MemoryImageDisk,
-  MemoryImageStore,
-  runImageStoreSuite,
-} from '../deprecated.ts';
 export { type CheckpointFixture, runCheckpointStoreSuite } from './checkpoint-store-suite.ts';
 export { openLevelLog } from './level-log.ts';
 export type { LogFixture, TestFramework } from './log-driver.ts';

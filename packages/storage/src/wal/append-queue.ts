@@ -1,5 +1,4 @@
-import { invariant } from '@lockstep/model';
-import { Queue } from '@lockstep/model/internal';
+import { invariant, Queue } from '@lockstep/model';
 import type { AppendTask } from '@lockstep/raft';
 
 export interface WaitingTask {

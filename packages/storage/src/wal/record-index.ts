@@ -1,6 +1,5 @@
 import type { Index } from '@lockstep/model';
-import { invariant } from '@lockstep/model';
-import { bisect } from '@lockstep/model/internal';
+import { bisect, invariant } from '@lockstep/model';
 
 /** Where the entries `first` to `last` are stored. `last` shrinks when entries are overwritten. */
 export interface RecordLocation {

@@ -1,6 +1,5 @@
 import type { Index, Term } from '@lockstep/model';
-import { invariant } from '@lockstep/model';
-import { bisect } from '@lockstep/model/internal';
+import { bisect, invariant } from '@lockstep/model';
 
 /** Terms of all entries of the log, as runs of equal terms: small however long the log is. */
 export class TermRuns {

@@ -1,5 +1,5 @@
 import type { ByteString, WallTimeMs } from '@lockstep/model';
-import { setBounded } from '@lockstep/model/internal';
+import { setBounded } from '@lockstep/model';
 import type { NameSpace } from '@lockstep/state-machine';
 import { prefixToAdd, type Tenant } from '../state/tenant.ts';
 

@@ -2,7 +2,7 @@
 import type { Clock, WallTimeMs } from '@lockstep/model';
 import type { Client, Replica } from '@lockstep/replica';
 import type { TenantId } from '@lockstep/state-machine';
-import { isTight, type Pressure, pressuresOf } from '@lockstep/state-machine/internal';
+import { isTight, type Pressure, pressuresOf } from '@lockstep/state-machine';
 import { tenantOf, tenantsOf } from '../state/directory.ts';
 import type { Tenant } from '../state/tenant.ts';
 import { Allotment } from './allotment.ts';

@@ -2,7 +2,7 @@
 // They have a small space of their own, and borrow what data does not use.
 import { type ByteString, NameMap } from '@lockstep/model';
 import type { StateReader, TenantId } from '@lockstep/state-machine';
-import { MEMORY_COST, unclaimedBytes } from '@lockstep/state-machine/internal';
+import { MEMORY_COST, unclaimedBytes } from '@lockstep/state-machine';
 import { tenantsOf } from '../state/directory.ts';
 import { shareOf } from './allotment.ts';
 

@@ -1,5 +1,5 @@
 import type { Clock } from '@lockstep/model';
-import { setBounded } from '@lockstep/model/internal';
+import { setBounded } from '@lockstep/model';
 
 const FIRST_DELAY_MS = 100;
 const DELAY_MS_MAX = 3200;

@@ -1,5 +1,4 @@
-import { type BinaryReader, BinaryWriter, whole, writeCommandHead } from '@lockstep/model';
-import { SINCE } from '@lockstep/model/internal';
+import { type BinaryReader, BinaryWriter, SINCE, whole, writeCommandHead } from '@lockstep/model';
 import type { Extension, Procedure, Transaction } from '@lockstep/state-machine';
 import {
   BEING_COUNTED,

@@ -4,10 +4,10 @@ import {
   BinaryWriter,
   type ByteString,
   type LeaseKind,
+  SINCE,
   whole,
   writeCommandHead,
 } from '@lockstep/model';
-import { SINCE } from '@lockstep/model/internal';
 import {
   encodeRaiseFeatureLevel,
   type Lease,

@@ -1,9 +1,20 @@
 // The rules for adding and changing a tenant. Apply runs them, so a change needs a feature level.
 
-import { type ByteString, fromByteString, printable, utf8Text } from '@lockstep/model';
-import { formatBytes, SINCE } from '@lockstep/model/internal';
-import { bindingsOf, locationsOf, type NameSpace, type StateReader } from '@lockstep/state-machine';
-import { boundsShares } from '@lockstep/state-machine/internal';
+import {
+  type ByteString,
+  formatBytes,
+  fromByteString,
+  printable,
+  SINCE,
+  utf8Text,
+} from '@lockstep/model';
+import {
+  bindingsOf,
+  boundsShares,
+  locationsOf,
+  type NameSpace,
+  type StateReader,
+} from '@lockstep/state-machine';
 import { tenantsOf, usageOf } from './directory.ts';
 import type { Limits, NewCredential, Prefix, TenantRecord } from './record.ts';
 import { Tenant } from './tenant.ts';

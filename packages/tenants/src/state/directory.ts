@@ -1,5 +1,5 @@
 import type { ByteString, Principal, Sliced } from '@lockstep/model';
-import { SINCE } from '@lockstep/model/internal';
+import { SINCE } from '@lockstep/model';
 import {
   FIRST_TENANT_PRINCIPAL,
   isTenantPrincipal,

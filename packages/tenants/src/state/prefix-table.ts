@@ -1,5 +1,5 @@
 import type { ByteString } from '@lockstep/model';
-import { bisect } from '@lockstep/model/internal';
+import { bisect } from '@lockstep/model';
 import type { TenantId } from '@lockstep/state-machine';
 
 export interface OwnedPrefix {

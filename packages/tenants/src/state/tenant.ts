@@ -1,5 +1,4 @@
-import { type ByteString, printable } from '@lockstep/model';
-import { SINCE } from '@lockstep/model/internal';
+import { type ByteString, printable, SINCE } from '@lockstep/model';
 import type {
   AnyKeyspace,
   Lease,

@@ -1,7 +1,7 @@
 // Adds and changes tenants on a replica, for the tests of adapters.
 import { randomFillSync } from 'node:crypto';
 import type { Principal } from '@lockstep/model';
-import { SINCE } from '@lockstep/model/internal';
+import { SINCE } from '@lockstep/model';
 import type { Replica } from '@lockstep/replica';
 import { encodeRaiseFeatureLevel, type TenantId } from '@lockstep/state-machine';
 import { credentialOfCertificate, credentialOfSecret, newSecret } from '../local/secret.ts';

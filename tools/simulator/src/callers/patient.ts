@@ -1,6 +1,6 @@
 // NeverRefused: a caller that waits for every answer, and releases only what it holds, gets no
 // error from a short pause. Other faults can cause errors, but never "held up".
-import { lateOutcomes } from '@lockstep/model/internal';
+import { lateOutcomes } from '@lockstep/model';
 import { PROTOCOLS } from '../workload/plain-connection.ts';
 import { Caller, WAYS } from './caller.ts';
 import { READ_LOCK, RECIPES } from './recipes.ts';

@@ -3,7 +3,7 @@
 //
 // The check sees only what was sent and what is stored. No reply, error or close excuses a hole.
 
-import { BACKLOG_MS_MAX } from '@lockstep/model/internal';
+import { BACKLOG_MS_MAX } from '@lockstep/model';
 import { leaderOf } from '../faults/leader.ts';
 import { COSTLY } from '../work.ts';
 import { type RedisConnection, RespError, type RespValue } from '../workload/redis-connection.ts';

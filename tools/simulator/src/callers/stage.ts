@@ -1,5 +1,4 @@
-import { encodeSetOption } from '@lockstep/state-machine';
-import { LATE_REQUESTS_OPTION } from '@lockstep/state-machine/internal';
+import { encodeSetOption, LATE_REQUESTS_OPTION } from '@lockstep/state-machine';
 import { MemberAdapters } from '../adapters/member-adapters.ts';
 import { SimCluster } from '../cluster.ts';
 import type { Wires } from '../network.ts';

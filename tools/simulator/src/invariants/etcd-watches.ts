@@ -1,6 +1,6 @@
 import { ETCD } from '@lockstep/adapter-etcd';
 import type { Revision } from '@lockstep/model';
-import { bisect } from '@lockstep/model/internal';
+import { bisect } from '@lockstep/model';
 import type { World } from '../world.ts';
 import type { History } from './history.ts';
 import { GRACE_US } from './messages.ts';

@@ -1,8 +1,7 @@
 import { ETCD, type EtcdValue, valueBytes } from '@lockstep/adapter-etcd';
 import { type RedisValue, redisKeyspaces } from '@lockstep/adapter-redis';
 import { type TreeValue, ZOOKEEPER_KEYSPACE } from '@lockstep/adapter-zookeeper';
-import { type ByteString, type Revision, toByteString } from '@lockstep/model';
-import { bisect } from '@lockstep/model/internal';
+import { type ByteString, bisect, type Revision, toByteString } from '@lockstep/model';
 import type { AnyKeyspace, ChangeEvent } from '@lockstep/state-machine';
 import type { History } from './history.ts';
 import { withTreeData } from './tree-data.ts';

@@ -1,7 +1,7 @@
 // The real scheduler before a model of the log. Without Raft and adapters, a run can afford 1,000
 // connections.
 import type { Timer } from '@lockstep/model';
-import { countWork, takeWork, WORK } from '@lockstep/model/internal';
+import { countWork, takeWork, WORK } from '@lockstep/model';
 import { Clients, type CommandWaiter, type Estimate } from '@lockstep/replica';
 
 export interface Request {

@@ -1,6 +1,6 @@
 import { ETCD } from '@lockstep/adapter-etcd';
 import { ZOOKEEPER_KEYSPACE } from '@lockstep/adapter-zookeeper';
-import { SINCE } from '@lockstep/model/internal';
+import { SINCE } from '@lockstep/model';
 import {
   type BindOutcome,
   encodeBind,

@@ -1,4 +1,4 @@
-import { SINCE } from '@lockstep/model/internal';
+import { SINCE } from '@lockstep/model';
 import type { BridgedLock } from '../invariants/bridged-locks.ts';
 import { pickBridgedLock } from './bridge-operator.ts';
 import type { ProtocolContext } from './protocol-client.ts';

@@ -1,5 +1,5 @@
 import { CONSUL_KEY_HOLDS, CONSUL_NAMED_HOLDS } from '@lockstep/adapter-consul';
-import { SINCE } from '@lockstep/model/internal';
+import { SINCE } from '@lockstep/model';
 import { encodeBind } from '@lockstep/state-machine';
 import { BRIDGED_KEYS, CONSUL_BRIDGED } from '../invariants/consul-locks.ts';
 import { REDIS } from '../invariants/registers.ts';

@@ -1,6 +1,5 @@
 import { encodeTransaction } from '@lockstep/adapter-redis';
-import { BinaryWriter } from '@lockstep/model';
-import { SINCE } from '@lockstep/model/internal';
+import { BinaryWriter, SINCE } from '@lockstep/model';
 import type { MemberReplica } from '@lockstep/replica';
 import { FIRST_TENANT_PRINCIPAL } from '@lockstep/state-machine';
 import {

@@ -1,5 +1,6 @@
 import {
   ETCD,
+  encodeAutoCompact,
   ProcedureId,
   writeCompact,
   writeDelete,
@@ -8,7 +9,6 @@ import {
   writePut,
   writeTxn,
 } from '@lockstep/adapter-etcd';
-import { encodeAutoCompact } from '@lockstep/adapter-etcd/internal';
 import { BinaryWriter, LeaseKind, writeCommandHead } from '@lockstep/model';
 import type { MemberReplica } from '@lockstep/replica';
 import { Client } from './client.ts';

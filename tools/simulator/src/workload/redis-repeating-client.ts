@@ -1,4 +1,4 @@
-import { SINCE } from '@lockstep/model/internal';
+import { SINCE } from '@lockstep/model';
 import { type Holding, REPEATED_PREFIX } from '../invariants/confirmed-locks.ts';
 import { type RedisConnection, RespError, type RespValue } from './redis-connection.ts';
 import { isOperating, RedisProtocolClient } from './redis-protocol-client.ts';

@@ -1,4 +1,4 @@
-import { SINCE } from '@lockstep/model/internal';
+import { SINCE } from '@lockstep/model';
 import { RedisConnection, type RespValue } from './redis-connection.ts';
 import { RedisProtocolClient } from './redis-protocol-client.ts';
 

@@ -1,5 +1,5 @@
 import type { Principal } from '@lockstep/model';
-import { SINCE } from '@lockstep/model/internal';
+import { SINCE } from '@lockstep/model';
 import type { MemberReplica } from '@lockstep/replica';
 import { FIRST_TENANT_PRINCIPAL } from '@lockstep/state-machine';
 import {

@@ -1,4 +1,4 @@
-import { searchFor } from '@lockstep/model/internal/names';
+import { searchFor } from '@lockstep/model/names';
 import type { VNode } from 'preact';
 import { useMemo, useState } from 'preact/hooks';
 import { useNow } from '../../state/clock.ts';

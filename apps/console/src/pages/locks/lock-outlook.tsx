@@ -1,5 +1,5 @@
 import type { LockDetail } from '@lockstep/admin/api';
-import { shownName } from '@lockstep/model/internal/names';
+import { shownName } from '@lockstep/model/names';
 import type { ComponentChildren, VNode } from 'preact';
 import { useNow } from '../../state/clock.ts';
 import { useIsCurrent } from '../../state/live.ts';

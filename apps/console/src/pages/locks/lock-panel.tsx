@@ -1,5 +1,5 @@
 import type { LockDetail, LockId } from '@lockstep/admin/api';
-import { abbreviated } from '@lockstep/model/internal/names';
+import { abbreviated } from '@lockstep/model/names';
 import type { VNode } from 'preact';
 import { useState } from 'preact/hooks';
 import { withQuery } from '../../client/requests.ts';

@@ -1,5 +1,5 @@
 import type { History } from '@lockstep/admin/api';
-import { readingsOf } from '@lockstep/model/internal/names';
+import { readingsOf } from '@lockstep/model/names';
 import type { VNode } from 'preact';
 import { useEffect, useState } from 'preact/hooks';
 import { withQuery } from '../../client/requests.ts';

@@ -1,5 +1,5 @@
 import type { LockDetail, UnlockReply, UnlockRequest } from '@lockstep/admin/api';
-import { shownName } from '@lockstep/model/internal/names';
+import { shownName } from '@lockstep/model/names';
 import type { VNode } from 'preact';
 import { post } from '../../client/requests.ts';
 import { showToast } from '../../state/toast.ts';

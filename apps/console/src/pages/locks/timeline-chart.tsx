@@ -1,5 +1,5 @@
 import type { History, Hold, HoldEnd, HolderOrWaiter, TimelineEvent } from '@lockstep/admin/api';
-import { shownName } from '@lockstep/model/internal/names';
+import { shownName } from '@lockstep/model/names';
 import type { ComponentChildren, VNode } from 'preact';
 import { linkTo } from '../../state/route.ts';
 import { axisOf, extentOf, isLost } from '../../state/timeline.ts';

@@ -1,5 +1,5 @@
 import type { LeaseList } from '@lockstep/admin/api';
-import { searchFor } from '@lockstep/model/internal/names';
+import { searchFor } from '@lockstep/model/names';
 import type { VNode } from 'preact';
 import { useMemo } from 'preact/hooks';
 import { withQuery } from '../../client/requests.ts';

@@ -1,5 +1,5 @@
 import type { TenantList } from '@lockstep/admin/api';
-import { searchFor } from '@lockstep/model/internal/names';
+import { searchFor } from '@lockstep/model/names';
 import type { VNode } from 'preact';
 import { access } from '../../state/access.ts';
 import { useResource } from '../../state/resource.ts';

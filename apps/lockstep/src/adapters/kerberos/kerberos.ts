@@ -2,7 +2,7 @@
 import { accessSync, constants, readFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { resolve } from 'node:path';
-import type { SaslExchange, SaslStep } from '@lockstep/adapter-zookeeper/internal';
+import type { SaslExchange, SaslStep } from '@lockstep/adapter-zookeeper';
 import { LockstepError, printable } from '@lockstep/model';
 import type { KerberosLogin } from '../../settings/jaas.ts';
 import { mapPrincipal } from '../../settings/kerberos-names.ts';

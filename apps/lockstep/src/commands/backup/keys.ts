@@ -1,8 +1,8 @@
 import { writeFileSync } from 'node:fs';
 import { type Cipher, decryptWith, encryptTo, newKeyPair } from '@lockstep/backup';
-import { isPipe } from '@lockstep/listener/internal';
+import { isPipe } from '@lockstep/listener';
 import { LockstepError, printable } from '@lockstep/model';
-import { syncName } from '@lockstep/storage/internal';
+import { syncName } from '@lockstep/storage';
 import { printJson, shellWord } from '../../client/output.ts';
 import { unwatched } from '../../client/stall-limit.ts';
 import { parseList } from '../../settings/option-value.ts';

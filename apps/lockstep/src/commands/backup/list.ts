@@ -8,8 +8,7 @@ import {
   rangesOf,
   type Timeline,
 } from '@lockstep/backup';
-import { printable } from '@lockstep/model';
-import { formatBytes } from '@lockstep/model/internal';
+import { formatBytes, printable } from '@lockstep/model';
 import { printJson } from '../../client/output.ts';
 import { printTable } from '../../client/table.ts';
 import { type ArchiveFlags, openArchive } from './open-archive.ts';

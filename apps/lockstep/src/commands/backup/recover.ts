@@ -15,8 +15,8 @@ import {
   LevelCheckpointDirectory,
   NodeFileSystem,
   openWal,
+  refuseIncomplete,
 } from '@lockstep/storage';
-import { refuseIncomplete } from '@lockstep/storage/internal';
 import { EXTENSIONS } from '../../adapters/registry.ts';
 import { printJson } from '../../client/output.ts';
 import { unwatched } from '../../client/stall-limit.ts';

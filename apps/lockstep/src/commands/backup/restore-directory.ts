@@ -8,7 +8,7 @@ import {
   RESTORE_MARKER,
   refuseIncomplete,
   syncName,
-} from '@lockstep/storage/internal';
+} from '@lockstep/storage';
 import { onInterrupt } from '../../client/interrupt.ts';
 import { removeTree } from '../../client/remove-tree.ts';
 import { whileLocked } from '../../member/locked-directory.ts';

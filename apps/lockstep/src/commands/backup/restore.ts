@@ -1,7 +1,6 @@
 import { createHash } from 'node:crypto';
 import { join } from 'node:path';
-import { BoltReader, importCommands } from '@lockstep/adapter-etcd';
-import { isWrittenByEtcd } from '@lockstep/adapter-etcd/internal';
+import { BoltReader, importCommands, isWrittenByEtcd } from '@lockstep/adapter-etcd';
 import { LockstepError } from '@lockstep/model';
 import { type BootstrapCheckpoint, type Restored, readBackup, restore } from '@lockstep/replica';
 import { createStateMachine, encodeRestored, type RevisionFloor } from '@lockstep/state-machine';

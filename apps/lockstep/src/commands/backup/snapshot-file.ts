@@ -1,7 +1,6 @@
 import { createHash } from 'node:crypto';
 import { closeSync, createReadStream, fstatSync, openSync, readSync, statSync } from 'node:fs';
-import { BoltReader, etcdAdapter } from '@lockstep/adapter-etcd';
-import { isWrittenByEtcd } from '@lockstep/adapter-etcd/internal';
+import { BoltReader, etcdAdapter, isWrittenByEtcd } from '@lockstep/adapter-etcd';
 import { AGE_HEAD, DecryptionError, HeldBytes, isEncrypted } from '@lockstep/backup';
 import { printable } from '@lockstep/model';
 import { BACKUP_HEAD } from '@lockstep/replica';

@@ -4,8 +4,7 @@ import type {
   CloseClientsReply,
   CloseClientsRequest,
 } from '@lockstep/admin/api';
-import { printable } from '@lockstep/model';
-import { formatBytes } from '@lockstep/model/internal';
+import { formatBytes, printable } from '@lockstep/model';
 import { askAny, pathWith, sendAny } from '../../client/admin-client.ts';
 import { formatMs, printJson, printResult } from '../../client/output.ts';
 import { cut, printTable } from '../../client/table.ts';

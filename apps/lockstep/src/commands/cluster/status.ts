@@ -1,7 +1,6 @@
 import type { ForwardingView } from '@lockstep/adapter-redis';
 import type { ClusterStatus, MemberStatus } from '@lockstep/admin';
-import { printable } from '@lockstep/model';
-import { formatBytes } from '@lockstep/model/internal';
+import { formatBytes, printable } from '@lockstep/model';
 import colors from 'picocolors';
 import { askAny, askStatus } from '../../client/admin-client.ts';
 import type { AdminFailure } from '../../client/admin-failure.ts';

@@ -4,7 +4,7 @@ import { isUtf8 } from 'node:buffer';
 import { buffer } from 'node:stream/consumers';
 import type { Bytes, KeyChangeReply, KeyList, KeyRecord } from '@lockstep/admin/api';
 import { LockstepError, printable } from '@lockstep/model';
-import { shownName } from '@lockstep/model/internal/names';
+import { shownName } from '@lockstep/model/names';
 import { askAny, pathWith, sendAny } from '../../client/admin-client.ts';
 import { printJson, printResult } from '../../client/output.ts';
 import { printTable } from '../../client/table.ts';

@@ -1,7 +1,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { KeyEvent, ProtocolList } from '@lockstep/admin/api';
 import { printable } from '@lockstep/model';
-import { shownName } from '@lockstep/model/internal/names';
+import { shownName } from '@lockstep/model/names';
 import { askAny, askOptions, type Opened, openAny, pathWith } from '../../client/admin-client.ts';
 import { AdminFailure } from '../../client/admin-failure.ts';
 import { exitWhenOutputCloses, printResult } from '../../client/output.ts';

@@ -1,7 +1,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Bridge, BridgeChange, BridgeChangeReply, BridgeList } from '@lockstep/admin/api';
 import { printable } from '@lockstep/model';
-import { commandLine, named, shownName } from '@lockstep/model/internal/names';
+import { commandLine, named, shownName } from '@lockstep/model/names';
 import { askAny, sendAny } from '../../client/admin-client.ts';
 import { AdminFailure } from '../../client/admin-failure.ts';
 import { printJson, shellWord } from '../../client/output.ts';

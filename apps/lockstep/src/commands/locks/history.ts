@@ -1,8 +1,8 @@
 import { setTimeout as sleep } from 'node:timers/promises';
+import { mergeLeaderEvents } from '@lockstep/admin';
 import type { History, Hold, HoldEnd } from '@lockstep/admin/api';
-import { mergeLeaderEvents } from '@lockstep/admin/internal';
 import { printable } from '@lockstep/model';
-import { shownName } from '@lockstep/model/internal/names';
+import { shownName } from '@lockstep/model/names';
 import { askAny, pathWith } from '../../client/admin-client.ts';
 import { exitWhenOutputCloses, formatMs, printJson } from '../../client/output.ts';
 import { addressOf, namesOf } from '../../client/who.ts';

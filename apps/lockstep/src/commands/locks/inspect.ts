@@ -1,6 +1,12 @@
-import type { Contender, LockDetail, LockEvent, LockList, ProtocolList } from '@lockstep/admin/api';
+import type {
+  HolderOrWaiter,
+  LockDetail,
+  LockEvent,
+  LockList,
+  ProtocolList,
+} from '@lockstep/admin/api';
 import { printable } from '@lockstep/model';
-import { abbreviated, commandLine, named, shownName } from '@lockstep/model/internal/names';
+import { abbreviated, commandLine, named, shownName } from '@lockstep/model/names';
 import { askAny, pathWith } from '../../client/admin-client.ts';
 import { formatMs, printJson } from '../../client/output.ts';
 import { suggested } from '../../client/suggested-command.ts';
@@ -108,7 +114,7 @@ function printDetail(lock: LockDetail, index: number): void {
 
 function partyRow(
   state: string,
-  { owner, token, ageMs, lease, leaseMsLeft, ...who }: Contender,
+  { owner, token, ageMs, lease, leaseMsLeft, ...who }: HolderOrWaiter,
 ): string[] {
   const age = ageMs === undefined ? '-' : formatMs(ageMs);
   return [

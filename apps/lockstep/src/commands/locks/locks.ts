@@ -1,8 +1,8 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { ForwardingView } from '@lockstep/adapter-redis';
-import type { Contender, Lock, LockDetail, LockList } from '@lockstep/admin/api';
+import type { HolderOrWaiter, Lock, LockDetail, LockList } from '@lockstep/admin/api';
 import { printable } from '@lockstep/model';
-import { shownName } from '@lockstep/model/internal/names';
+import { shownName } from '@lockstep/model/names';
 import type { LockRow } from '@lockstep/state-machine';
 import { askAny, askLocks, pathWith } from '../../client/admin-client.ts';
 import { AdminFailure } from '../../client/admin-failure.ts';
@@ -18,7 +18,7 @@ export interface LockFilter {
   readonly all?: boolean | undefined;
 }
 
-type Other = Omit<Contender, 'owner'> & { readonly holder: string };
+type Other = Omit<HolderOrWaiter, 'owner'> & { readonly holder: string };
 
 interface ListedLock extends Lock {
   readonly sharers?: readonly Other[];

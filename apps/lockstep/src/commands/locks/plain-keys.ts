@@ -5,7 +5,7 @@
 
 import type { KeyRecord, LockDetail, ProtocolList } from '@lockstep/admin/api';
 import { printable } from '@lockstep/model';
-import { commandLine, named } from '@lockstep/model/internal/names';
+import { commandLine, named } from '@lockstep/model/names';
 import { askAny, pathWith } from '../../client/admin-client.ts';
 import { AdminFailure } from '../../client/admin-failure.ts';
 import { suggested } from '../../client/suggested-command.ts';

@@ -3,7 +3,7 @@ import { createPrivateKey, createPublicKey, KeyObject, webcrypto } from 'node:cr
 import { existsSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { isIP } from 'node:net';
 import { join } from 'node:path';
-import { makeDurableDirectory, syncName } from '@lockstep/storage/internal';
+import { makeDurableDirectory, syncName } from '@lockstep/storage';
 import {
   AuthorityKeyIdentifierExtension,
   BasicConstraintsExtension,

@@ -1,6 +1,5 @@
 // Asks the access rules about each kind of client, for `lockstep config`.
-import { FOUR_LETTER_WORDS } from '@lockstep/adapter-zookeeper';
-import { DEFAULT_WORDS } from '@lockstep/adapter-zookeeper/internal';
+import { DEFAULT_WORDS, FOUR_LETTER_WORDS } from '@lockstep/adapter-zookeeper';
 import {
   type Caller,
   type ClusterAccess,
@@ -8,7 +7,7 @@ import {
   isAdministrator,
   type PortAccess,
   portRefusal,
-} from '@lockstep/listener/internal';
+} from '@lockstep/listener';
 import {
   type AccessSettings,
   clusterAccessOf,

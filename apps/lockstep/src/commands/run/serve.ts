@@ -14,20 +14,17 @@ import {
 } from '@lockstep/admin';
 import {
   AcceptFirst,
+  countRefusal,
+  dismissCrowd,
   endpointOf,
+  isSecured,
   observeAccepts,
+  observeLimitRefusals,
+  observeTakenAddresses,
   restrictTrust,
   StartGate,
 } from '@lockstep/listener';
-import {
-  countRefusal,
-  dismissCrowd,
-  isSecured,
-  observeLimitRefusals,
-  observeTakenAddresses,
-} from '@lockstep/listener/internal';
-import { type FileError, LockstepError } from '@lockstep/model';
-import { lateOutcomes, REQUEST_TIMEOUT_MS } from '@lockstep/model/internal';
+import { type FileError, LockstepError, lateOutcomes, REQUEST_TIMEOUT_MS } from '@lockstep/model';
 import { createRaft } from '@lockstep/raft';
 import {
   type CreateEngine,
@@ -50,8 +47,8 @@ import {
   encodeSetOption,
   FEATURE_LEVEL,
   FEATURE_LEVEL_OLDEST,
+  failedStepOf,
 } from '@lockstep/state-machine';
-import { failedStepOf } from '@lockstep/state-machine/internal';
 import { openWal } from '@lockstep/storage';
 import { type Mesh, type MeshOptions, openMesh } from '@lockstep/transport';
 import type { Logger } from 'pino';

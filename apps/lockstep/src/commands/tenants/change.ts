@@ -1,6 +1,6 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { TenantReply, TenantRequest } from '@lockstep/admin/api';
-import { formatBytes } from '@lockstep/model/internal';
+import { formatBytes } from '@lockstep/model';
 import { sendAny } from '../../client/admin-client.ts';
 import { AdminFailure } from '../../client/admin-failure.ts';
 import { printJson } from '../../client/output.ts';

@@ -1,6 +1,5 @@
 import type { ClientGroups, TenantDetail, TenantList, TenantView } from '@lockstep/admin/api';
-import { printable } from '@lockstep/model';
-import { formatBytes } from '@lockstep/model/internal';
+import { formatBytes, printable } from '@lockstep/model';
 import { askAny, pathWith } from '../../client/admin-client.ts';
 import { printJson } from '../../client/output.ts';
 import { suggested } from '../../client/suggested-command.ts';

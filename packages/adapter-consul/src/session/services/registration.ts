@@ -1,6 +1,6 @@
 // The bodies of registrations. Each function throws SyntaxError or RequestError.
 import type { ByteString } from '@lockstep/model';
-import { millisecondsOf, parseGoDuration } from '@lockstep/model/internal';
+import { millisecondsOf, parseGoDuration } from '@lockstep/model';
 import { CHECKS_MAX, type Registration } from '../../procedures/services.ts';
 import type { Origin } from '../../state/machines.ts';
 import { type Check, MAINTENANCE, STATUSES, type Status } from '../../state/services/records.ts';

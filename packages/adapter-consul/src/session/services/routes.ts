@@ -1,5 +1,5 @@
 import type { ByteString } from '@lockstep/model';
-import { SINCE } from '@lockstep/model/internal';
+import { SINCE } from '@lockstep/model';
 import type { Status } from '../../state/services/records.ts';
 import type { Call } from '../../wire/call.ts';
 import type { Context } from '../context.ts';

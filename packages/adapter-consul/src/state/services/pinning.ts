@@ -2,7 +2,7 @@
 // machine registers it, each instance is pinned to its machine. For example, the `shop-80` of
 // 10.0.0.1 is then stored with that address, and a report from 10.0.0.2 no longer finds it.
 import type { ByteString } from '@lockstep/model';
-import { SINCE } from '@lockstep/model/internal';
+import { SINCE } from '@lockstep/model';
 import type { StateReader, Transaction } from '@lockstep/state-machine';
 import { isPinned, machineOf, pinnedId, plainId } from '../machines.ts';
 import { CATALOG, checksOf, type Found, find } from './catalog.ts';

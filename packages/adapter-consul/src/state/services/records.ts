@@ -5,10 +5,10 @@ import {
   type ByteString,
   type LeaseKind,
   type Revision,
+  SINCE,
   UnknownFormatError,
   whole,
 } from '@lockstep/model';
-import { SINCE } from '@lockstep/model/internal';
 import type { KeyspaceDefinition, KeyspaceIndex, LiveRecord } from '@lockstep/state-machine';
 import { isPinned, type Origin, plainId } from '../machines.ts';
 import { CONSUL_NAMES } from '../tenant-names.ts';

@@ -1,6 +1,6 @@
 import type { KeyObject } from 'node:crypto';
 import type { Clock, Principal } from '@lockstep/model';
-import { setBounded } from '@lockstep/model/internal';
+import { setBounded } from '@lockstep/model';
 import type { Replica } from '@lockstep/replica';
 import { readIndex } from '@lockstep/replica';
 import { authOf, userOf } from '../../state/auth/keyspaces.ts';

@@ -1,7 +1,6 @@
 import { createPrivateKey, createPublicKey, createSecretKey, type KeyObject } from 'node:crypto';
-import { readSettingFile } from '@lockstep/listener/internal';
-import { LockstepError } from '@lockstep/model';
-import { millisecondsOf, parseGoDuration } from '@lockstep/model/internal';
+import { readSettingFile } from '@lockstep/listener';
+import { LockstepError, millisecondsOf, parseGoDuration } from '@lockstep/model';
 import type { JwtOptions } from './jwt-tokens.ts';
 
 const ACCEPTED = "accepts 'simple' or 'jwt,sign-method=METHOD,priv-key=FILE,pub-key=FILE,ttl=10m'";

@@ -1,6 +1,6 @@
 import type { Revision, Sliced } from '@lockstep/model';
 import type { HistoryReference, LiveRecord, StateView } from '@lockstep/state-machine';
-import { compactedChanges } from '@lockstep/state-machine/internal';
+import { compactedChanges } from '@lockstep/state-machine';
 import type { Event } from '../../gen/kv.ts';
 import { ETCD, type EtcdRecord, type EtcdValue } from '../../state/keyspace.ts';
 import { contains, type KeyRange } from '../../wire/key-range.ts';

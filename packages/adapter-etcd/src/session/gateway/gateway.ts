@@ -1,6 +1,6 @@
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import { unescape as unescapeUrl } from 'node:querystring';
-import { holdBody, limitBodyStall } from '@lockstep/listener/internal';
+import { holdBody, limitBodyStall } from '@lockstep/listener';
 import type { LeaderMonitor } from '../../local/leader-monitor.ts';
 import type { EtcdServer } from '../../local/server.ts';
 import type { Output, RpcError } from '../../wire/call.ts';

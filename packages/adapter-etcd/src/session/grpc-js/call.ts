@@ -5,7 +5,7 @@ import {
   type ServerWritableStream,
   type sendUnaryData,
 } from '@grpc/grpc-js';
-import { asBuffer } from '@lockstep/model/internal';
+import { asBuffer } from '@lockstep/model';
 import { type RpcError, rpcError } from '../../wire/call.ts';
 import type { ClientConnection } from '../../wire/connection.ts';
 import { stopIfWrong } from '../../wire/stop-if-wrong.ts';

@@ -1,4 +1,4 @@
-import { BufferView } from '@lockstep/model/internal';
+import { BufferView } from '@lockstep/model';
 import { readUint32 } from '../../http2/protocol.ts';
 import { PREFIX_BYTES } from '../message-stream.ts';
 

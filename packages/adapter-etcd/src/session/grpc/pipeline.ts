@@ -1,6 +1,6 @@
 // Many transactions on one stream, which spares `@lockstep/client` an HTTP/2 stream for each.
 // Every one runs as a call of KV.Txn, with that call's authorization, limits and metrics.
-import { asBuffer, SINCE } from '@lockstep/model/internal';
+import { asBuffer, SINCE } from '@lockstep/model';
 import type { EtcdServer } from '../../local/server.ts';
 import { type Call, type RpcError, rpcError, type StreamCall } from '../../wire/call.ts';
 import type { ClientConnection } from '../../wire/connection.ts';

@@ -1,4 +1,4 @@
-import { bisect } from '@lockstep/model/internal';
+import { bisect } from '@lockstep/model';
 import type { KeyRange } from '../../wire/key-range.ts';
 
 /** The union of a user's granted ranges, so that a request may span adjacent grants. */

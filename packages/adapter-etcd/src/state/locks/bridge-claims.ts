@@ -1,6 +1,5 @@
 // A key at or below a bridged name is queued if etcd's recipe named it, and is otherwise refused.
-import { type ByteString, NO_LEASE } from '@lockstep/model';
-import { SINCE } from '@lockstep/model/internal';
+import { type ByteString, NO_LEASE, SINCE } from '@lockstep/model';
 import {
   bindingIndex,
   hasBindings,

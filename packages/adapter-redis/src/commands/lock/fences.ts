@@ -1,5 +1,5 @@
 import type { ByteString } from '@lockstep/model';
-import { SINCE } from '@lockstep/model/internal';
+import { SINCE } from '@lockstep/model';
 import type { CommandSpec, Execution } from '../../state/command.ts';
 import { PageBudget } from '../../values/page-budget.ts';
 import { matches, parseScanOptions } from '../../values/scan-options.ts';

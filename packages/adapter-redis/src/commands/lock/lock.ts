@@ -1,5 +1,4 @@
-import { type ByteString, NO_LEASE, probe, type Token } from '@lockstep/model';
-import { SINCE } from '@lockstep/model/internal';
+import { type ByteString, NO_LEASE, probe, SINCE, type Token } from '@lockstep/model';
 import {
   acquireLock,
   cancelLockWaiters,

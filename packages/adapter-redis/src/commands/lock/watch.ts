@@ -1,5 +1,5 @@
 import type { ByteString } from '@lockstep/model';
-import { SINCE } from '@lockstep/model/internal';
+import { SINCE } from '@lockstep/model';
 import { noPermission } from '../../acl/access.ts';
 import type { ClientSession, SessionCommand } from '../../local/client-session.ts';
 import { lockChannel, lockState } from '../../local/locks/channel.ts';

@@ -1,5 +1,5 @@
 import type { ByteString, ClusterTimeMs } from '@lockstep/model';
-import { SINCE } from '@lockstep/model/internal';
+import { SINCE } from '@lockstep/model';
 import {
   commonEnding,
   EXPIRED,

@@ -3,7 +3,7 @@
 // program that has no journal, so are those of locks.
 
 import type { ByteString, Revision, Token, WallTimeMs } from '@lockstep/model';
-import { countWork } from '@lockstep/model/internal';
+import { countWork } from '@lockstep/model';
 import type { LockJournal, RecordedLockEvent } from '@lockstep/replica';
 import type { AppliedTransaction, ChangeEvent, StateReader } from '@lockstep/state-machine';
 import { tenantsOf } from '@lockstep/tenants';

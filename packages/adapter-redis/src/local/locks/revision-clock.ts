@@ -1,5 +1,5 @@
 import type { ClusterTimeMs, Revision } from '@lockstep/model';
-import { bisect } from '@lockstep/model/internal';
+import { bisect } from '@lockstep/model';
 
 const SAMPLES_MAX = 16_384;
 /** Thinning keeps one sample per 1/256 of its age: under 7,000 samples for ten years. */

@@ -1,6 +1,6 @@
 // The leader's part of a cut-over. See docs/decisions/0021-redis-cut-over.md.
 import { setTimeout as sleep } from 'node:timers/promises';
-import { SINCE } from '@lockstep/model/internal';
+import { SINCE } from '@lockstep/model';
 import type { Replica } from '@lockstep/replica';
 import { hasStarted } from '@lockstep/state-machine';
 import type { AttemptStep } from '../../procedures/forwarding.ts';

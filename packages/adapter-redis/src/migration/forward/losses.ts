@@ -1,6 +1,6 @@
 // What works at the old server and would not after the switch. A refused check is a risk too.
 
-import { SINCE } from '@lockstep/model/internal';
+import { SINCE } from '@lockstep/model';
 import type { StateView } from '@lockstep/state-machine';
 import type { RespClient } from '../../client/resp-client.ts';
 import { commandTable } from '../../commands/command-table.ts';

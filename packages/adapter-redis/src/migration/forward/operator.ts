@@ -1,7 +1,6 @@
 // What an administrator can ask of forwarding.
 
-import { printable } from '@lockstep/model';
-import { SINCE } from '@lockstep/model/internal';
+import { printable, SINCE } from '@lockstep/model';
 import { caughtUp } from '@lockstep/replica';
 import { levelError } from '@lockstep/state-machine';
 import type { RespClient } from '../../client/resp-client.ts';

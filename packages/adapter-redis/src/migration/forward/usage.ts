@@ -1,5 +1,4 @@
-import { printable } from '@lockstep/model';
-import { SINCE } from '@lockstep/model/internal';
+import { printable, SINCE } from '@lockstep/model';
 import type { Replica } from '@lockstep/replica';
 import { resolveCommand } from '../../commands/command-table.ts';
 import { administrationRefusal } from '../../session/administration.ts';

@@ -1,5 +1,4 @@
-import { type ByteString, NO_LEASE } from '@lockstep/model';
-import { SINCE } from '@lockstep/model/internal';
+import { type ByteString, NO_LEASE, SINCE } from '@lockstep/model';
 import type { KeyPlace, StateReader, Transaction } from '@lockstep/state-machine';
 import { BRIDGE_POLLERS_MAX, closeLock, lockPlaceAt } from '@lockstep/state-machine';
 import { dropElements } from '../collections.ts';

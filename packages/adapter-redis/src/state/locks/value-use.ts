@@ -1,8 +1,7 @@
 // SET NX with a TTL takes a lock, but it also stores one-time codes and sessions. Only the key's
 // use tells them apart. The lock history asks here, and no reply depends on it.
 // Apply calls only `hasLockPrefix`, for the changes of tracked keys.
-import { type ByteString, toByteString, utf8Bytes } from '@lockstep/model';
-import { SINCE } from '@lockstep/model/internal';
+import { type ByteString, SINCE, toByteString, utf8Bytes } from '@lockstep/model';
 import type { ClusterOption, StateReader } from '@lockstep/state-machine';
 import type { RedisRecord } from '../value.ts';
 

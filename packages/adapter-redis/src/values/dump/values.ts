@@ -1,5 +1,4 @@
-import { type ByteString, distinctNames } from '@lockstep/model';
-import { FEATURE_LEVEL } from '@lockstep/model/internal';
+import { type ByteString, distinctNames, FEATURE_LEVEL } from '@lockstep/model';
 import type { Element, StringValue } from '../../state/value.ts';
 import { parseFloatStrict } from '../../wire/float.ts';
 import type { NamedKind } from '../members.ts';

@@ -1,6 +1,5 @@
 import { setImmediate as nextIteration } from 'node:timers/promises';
-import { BinaryFormatError, BinaryReader, type Revision } from '@lockstep/model';
-import { SINCE } from '@lockstep/model/internal';
+import { BinaryFormatError, BinaryReader, type Revision, SINCE } from '@lockstep/model';
 import { caughtUp, type Replica } from '@lockstep/replica';
 import { encodeAdvanceRevision, levelError } from '@lockstep/state-machine';
 import {

@@ -1,6 +1,5 @@
 import { createHash } from 'node:crypto';
-import { ascending, type ByteString, type Revision } from '@lockstep/model';
-import { SINCE } from '@lockstep/model/internal';
+import { ascending, type ByteString, type Revision, SINCE } from '@lockstep/model';
 import { encodeAdvanceRevision, encodeRaiseFeatureLevel } from '@lockstep/state-machine';
 import { importNodesCommand, importTypesCommand } from '../../procedures/import.ts';
 import { openSessionCommand } from '../../procedures/sessions.ts';

@@ -1,6 +1,6 @@
 // A new node at or below a bridged path must be a contender or a parent. Others are refused.
 import type { ByteString } from '@lockstep/model';
-import { SINCE } from '@lockstep/model/internal';
+import { SINCE } from '@lockstep/model';
 import {
   bindingIndex,
   contendersOf,

@@ -1,11 +1,6 @@
 // A change as records of the journal, below feature level 8. See docs/internals/formats.md.
 
-import {
-  type Journal,
-  type JournalRecord,
-  Kind,
-  TEXT_LENGTH_MAX,
-} from '@lockstep/journal/internal';
+import { type Journal, type JournalRecord, Kind, TEXT_LENGTH_MAX } from '@lockstep/journal';
 import type { ByteString } from '@lockstep/model';
 
 /** The `details` of a change. `client` is in the same place as in a grant. */

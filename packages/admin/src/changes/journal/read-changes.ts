@@ -8,10 +8,10 @@ import {
   type Span,
   storedName,
   Topic,
-} from '@lockstep/journal/internal';
+} from '@lockstep/journal';
 import type { ByteString } from '@lockstep/model';
 import type { KeyStore } from '@lockstep/replica';
-import { isUnder } from '@lockstep/state-machine/internal';
+import { isUnder } from '@lockstep/state-machine';
 import { SEARCH_MS } from '../../history/find-holds.ts';
 import { FOREVER } from '../../history/question.ts';
 import { hasGapBetween } from '../../history/records.ts';

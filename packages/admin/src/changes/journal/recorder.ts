@@ -1,4 +1,4 @@
-import { BLANK, type Journal, Kind } from '@lockstep/journal/internal';
+import { BLANK, type Journal, Kind } from '@lockstep/journal';
 import type { KeyStore, Replica } from '@lockstep/replica';
 import { memberName } from '@lockstep/replica';
 import type { AppliedTransaction } from '@lockstep/state-machine';
@@ -7,7 +7,7 @@ import {
   keepsVersions,
   type TrackedKeyspaces,
   trackedKeyspaces,
-} from '@lockstep/state-machine/internal';
+} from '@lockstep/state-machine';
 import { AdminCaller } from '../../clients/admin-caller.ts';
 import { ownerOfKey } from '../../tenants/tenant-scope.ts';
 import { type Author, authorOf, NO_AUTHOR } from '../authors.ts';

@@ -1,9 +1,9 @@
 // Merges the changes in the members' journals. Each may have a gap, and only one knows the author.
-import { commonGaps, NAME_LENGTH_MAX, type Span } from '@lockstep/journal/internal';
-import { SINCE } from '@lockstep/model/internal';
+import { commonGaps, NAME_LENGTH_MAX, type Span } from '@lockstep/journal';
+import { SINCE } from '@lockstep/model';
 import type { KeyStore } from '@lockstep/replica';
 import type { StateReader } from '@lockstep/state-machine';
-import { Cause, gapUntil, timeOfFloor, withoutValues } from '@lockstep/state-machine/internal';
+import { Cause, gapUntil, timeOfFloor, withoutValues } from '@lockstep/state-machine';
 import type { MemberCalls } from '../../clients/member-calls.ts';
 import { SEARCH_MS } from '../../history/find-holds.ts';
 import type { LockMonitor } from '../../locks/lock-monitor.ts';

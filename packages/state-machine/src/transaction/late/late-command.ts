@@ -1,5 +1,5 @@
 import type { ByteString } from '@lockstep/model';
-import { type CallerState, SINCE, undoes } from '@lockstep/model/internal';
+import { type CallerState, SINCE, undoes } from '@lockstep/model';
 import type {
   ChangeEvent,
   LateCommand,

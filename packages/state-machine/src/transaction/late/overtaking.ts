@@ -1,5 +1,12 @@
-import { type LogEntry, type MemberId, probe, type Revision, type Run } from '@lockstep/model';
-import { judgedState, undoes } from '@lockstep/model/internal';
+import {
+  judgedState,
+  type LogEntry,
+  type MemberId,
+  probe,
+  type Revision,
+  type Run,
+  undoes,
+} from '@lockstep/model';
 import type {
   AppliedTransaction,
   CommandOutcome,

@@ -1,7 +1,7 @@
 // Turns what `doctor` observed into findings: the members' alarms, and what only a client sees.
 import type { ClusterStatus, MemberStatus } from '@lockstep/admin';
+import { withoutConsequences } from '@lockstep/admin';
 import type { Alarm } from '@lockstep/admin/api';
-import { withoutConsequences } from '@lockstep/admin/internal';
 import type { AdminFailure } from '../../../client/admin-failure.ts';
 import { formatMs, shellWord } from '../../../client/output.ts';
 import { alarmInText } from '../../../member/apply-failure.ts';

@@ -1,6 +1,6 @@
 import type { SettingDifference, SettingValue } from '@lockstep/admin/api';
 import { printable } from '@lockstep/model';
-import { shownName } from '@lockstep/model/internal/names';
+import { shownName } from '@lockstep/model/names';
 import { structuredPatch } from 'diff';
 import { textOf } from '../keys.ts';
 

@@ -1,5 +1,5 @@
 import { printable } from '@lockstep/model';
-import { commandLine, named } from '@lockstep/model/internal/names';
+import { commandLine, named } from '@lockstep/model/names';
 import type { KeyOptions } from '../keys.ts';
 
 export interface ScopeFlags extends KeyOptions {

@@ -1,6 +1,6 @@
 import type { TrackedList } from '@lockstep/admin/api';
 import { LockstepError } from '@lockstep/model';
-import { shownName } from '@lockstep/model/internal/names';
+import { shownName } from '@lockstep/model/names';
 import { askAny, sendAny } from '../../../client/admin-client.ts';
 import { printJson } from '../../../client/output.ts';
 import { printTable } from '../../../client/table.ts';

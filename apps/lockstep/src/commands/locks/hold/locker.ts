@@ -8,8 +8,8 @@
 import { randomUUID } from 'node:crypto';
 import { hostname } from 'node:os';
 import { type Client, type HoldOptions, UnreachableError } from '@lockstep/client';
-import { markOfEtcdHolder } from '@lockstep/model/internal';
-import { shownName, spellingOf } from '@lockstep/model/internal/names';
+import { markOfEtcdHolder } from '@lockstep/model';
+import { shownName, spellingOf } from '@lockstep/model/names';
 import { monotonicMs } from '../../../client/deadline.ts';
 import { connectWith } from '../../../client/etcd-client.ts';
 import { holdInEtcd, reportFailedReleases } from './etcd-hold.ts';

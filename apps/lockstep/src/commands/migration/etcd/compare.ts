@@ -2,7 +2,7 @@
 //
 // An acknowledged write is in the logs of a majority of the voters. So among any majority, the
 // newest log has it (Raft §5.4.1). Among fewer, all may be stale, and none can be advised.
-import type { EtcdData } from '@lockstep/adapter-etcd/internal';
+import type { EtcdData } from '@lockstep/adapter-etcd';
 
 export interface Compared extends Pick<EtcdData, 'self' | 'members' | 'fingerprint'> {
   readonly path: string;

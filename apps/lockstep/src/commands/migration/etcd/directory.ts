@@ -2,8 +2,7 @@
 import { spawnSync } from 'node:child_process';
 import { closeSync, existsSync, openSync, readdirSync, readFileSync } from 'node:fs';
 import { dirname, join, resolve } from 'node:path';
-import { BoltReader } from '@lockstep/adapter-etcd';
-import { type EtcdData, isWalFile, readEtcdData } from '@lockstep/adapter-etcd/internal';
+import { BoltReader, type EtcdData, isWalFile, readEtcdData } from '@lockstep/adapter-etcd';
 import { etcdDatabaseIn } from '../../../settings/etcd-directory.ts';
 import { openContent } from '../../backup/snapshot-file.ts';
 import { vouchFor } from './compare.ts';

@@ -1,4 +1,4 @@
-import type { EtcdData } from '@lockstep/adapter-etcd/internal';
+import type { EtcdData } from '@lockstep/adapter-etcd';
 import { checkValue, parseCluster, preferredAddress } from '../../../settings/option-value.ts';
 
 /** The --initial-cluster of etcd's members. Throws if they cannot form a new cluster. */

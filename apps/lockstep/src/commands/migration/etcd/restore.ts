@@ -2,7 +2,7 @@
 // directory default to etcd's, so that it can start with etcd's settings.
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
-import { type EtcdMember, moveCommands } from '@lockstep/adapter-etcd/internal';
+import { type EtcdMember, moveCommands } from '@lockstep/adapter-etcd';
 import { LockstepError, printable, type Revision } from '@lockstep/model';
 import type { BootstrapCheckpoint } from '@lockstep/replica';
 import { encodeSetOption, QUOTA_OPTION } from '@lockstep/state-machine';

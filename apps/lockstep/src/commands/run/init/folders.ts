@@ -1,7 +1,7 @@
 // Writes folders that only their owner can read: they hold private keys.
 import { existsSync, readdirSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
-import { makeDurableDirectory, syncName } from '@lockstep/storage/internal';
+import { makeDurableDirectory, syncName } from '@lockstep/storage';
 import { draftOf, isDraft, privateMode } from '../../replace-file.ts';
 
 /** The text of each file, by name. */

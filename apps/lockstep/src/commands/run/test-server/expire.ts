@@ -1,6 +1,5 @@
 import { consulAdapter } from '@lockstep/adapter-consul';
-import { ETCD, ProcedureId } from '@lockstep/adapter-etcd';
-import { sharedLeaseIn } from '@lockstep/adapter-etcd/internal';
+import { ETCD, ProcedureId, sharedLeaseIn } from '@lockstep/adapter-etcd';
 import { closeSessionCommand } from '@lockstep/adapter-zookeeper';
 import type { LockMonitor } from '@lockstep/admin';
 import { LeaseKind } from '@lockstep/model';

@@ -1,6 +1,6 @@
 // When space runs out, `doctor` asks one member which prefixes use it.
 import type { Alarm, Usage } from '@lockstep/admin/api';
-import { formatBytes } from '@lockstep/model/internal';
+import { formatBytes } from '@lockstep/model';
 import { askOne } from '../../../../client/admin-client.ts';
 import { shellWord } from '../../../../client/output.ts';
 import type { Observation } from '../diagnosis.ts';

@@ -1,4 +1,3 @@
-// For Lockstep's own packages. Any release may change these names.
 export { directoryFiles, type JournalFiles, memoryFiles } from './files.ts';
 export { BEGINNING, commonGaps, type Point, type Span } from './gaps.ts';
 export { type GapScope, Journal } from './journal.ts';

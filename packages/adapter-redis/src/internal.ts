@@ -1,3 +1,0 @@
-// For Lockstep's own packages. These names can change in any release.
-
-export { hasRedisGuests } from './acl/user-table.ts';
