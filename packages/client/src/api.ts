@@ -64,6 +64,54 @@ export interface LeadOptions extends Pick<HoldOptions, 'ttl' | 'margin'> {
   readonly signal?: AbortSignal | undefined;
 }
 
+export interface RecipeOptions extends Pick<LockOptions, 'ttl' | 'margin' | 'owner'> {
+  /** Asks the work to finish and ends the call, as closing the client does. */
+  readonly signal?: AbortSignal | undefined;
+}
+
+/** Give `every`, or `cron` and `timeZone`. */
+export interface JobOptions extends RecipeOptions {
+  /** The job is due at each multiple of this since 1970, so 3,600,000 is on the hour. */
+  readonly every?: number | undefined;
+  /** Minute, hour, day, month and weekday, as in a crontab. */
+  readonly cron?: string | undefined;
+  /** Such as `Europe/Berlin` or `UTC`. */
+  readonly timeZone?: string | undefined;
+  /** Which times run that an outage or a long run has missed. Default: `latest`. */
+  readonly missed?: 'latest' | 'all' | 'none' | undefined;
+  /** How often the work may fail for one due time. Default: 5. */
+  readonly attempts?: number | undefined;
+  /** The pause after the first failure. It doubles, up to ten minutes. Default: 5,000. */
+  readonly backoff?: number | undefined;
+}
+
+export interface JobRun {
+  /** The time that this run is for. */
+  readonly due: Date;
+  /** Above 1 after a failure or an interruption. */
+  readonly attempt: number;
+}
+
+export type JobWork = (hold: Hold, run: JobRun) => unknown;
+
+export interface GroupOptions extends RecipeOptions {
+  /** Their number, which all instances must agree on. They are numbered from 0. */
+  readonly partitions: number;
+  /** What this instance publishes, such as its address. Default: empty. */
+  readonly value?: string | undefined;
+}
+
+export type PartitionWork = (hold: Hold, partition: number) => unknown;
+
+export interface Instance {
+  /** New whenever the instance joins. */
+  readonly id: string;
+  readonly owner: string;
+  readonly value: string;
+  /** Its share. A partition that is moving here may still be with its last holder. */
+  readonly partitions: readonly number[];
+}
+
 export type Write =
   | { readonly put: string; readonly value: string | Uint8Array }
   | { readonly delete: string };
@@ -189,6 +237,14 @@ export interface Client extends AsyncDisposable {
   leaders(name: string, options?: CancelOptions): AsyncIterable<Leader | null>;
   /** Asks the leader to step down and returns it, or null if there is none. Does not wait. */
   requestStepDown(name: string, options?: CancelOptions): Promise<Leader | null>;
+  /** Runs `work` for each due time, on one of all instances, until `signal` or `close`. */
+  schedule(name: string, options: JobOptions, work: JobWork): Promise<void>;
+  /** Runs `work` for each partition of this instance's share, until `signal` or `close`. */
+  share(name: string, options: GroupOptions, work: PartitionWork): Promise<void>;
+  /** The live instances of a group. */
+  instances(name: string, options?: CancelOptions): Promise<Instance[]>;
+  /** The same, as a value that stays current. */
+  watchInstances(name: string, options?: CancelOptions): Promise<Config<Instance[]>>;
   /** Follows the keys under `prefix`. `parse` gets their names without the prefix. */
   config<T>(
     prefix: string,

@@ -5,12 +5,17 @@ import type {
   ConfigOptions,
   ConnectOptions,
   Entry,
+  GroupOptions,
   Hold,
   HoldOptions,
+  Instance,
+  JobOptions,
+  JobWork,
   Leader,
   Leadership,
   LeadOptions,
   LockOptions,
+  PartitionWork,
   Status,
   WriteOptions,
 } from './api.ts';
@@ -45,6 +50,9 @@ import { readSnapshot } from './streams/key-cache.ts';
 import { Renewals } from './streams/renewals.ts';
 import { Watches } from './streams/watches.ts';
 import { Report, type WaitFailure } from './telemetry/report.ts';
+import { callGroup, callJob, type RecipeClient } from './work/calls.ts';
+import { groupPrefix, readView } from './work/group.ts';
+import { instancesOf, viewOf } from './work/group-plan.ts';
 
 const JOINS_MAX = 64;
 
@@ -188,6 +196,24 @@ class EtcdClient implements Client {
     return this.#request(options, (signal) => requestStepDown(this.#context, name, signal));
   }
 
+  schedule(name: string, options: JobOptions, work: JobWork): Promise<void> {
+    return callJob(this.#forRecipes(), name, options, work);
+  }
+
+  share(name: string, options: GroupOptions, work: PartitionWork): Promise<void> {
+    return callGroup(this.#forRecipes(), name, options, work);
+  }
+
+  async instances(name: string, options: CancelOptions = {}): Promise<Instance[]> {
+    checkOptions(options, ['signal']);
+    return instancesOf(await readView(this, checkName('name', name), options.signal));
+  }
+
+  async watchInstances(name: string, options: CancelOptions = {}): Promise<Config<Instance[]>> {
+    const prefix = groupPrefix(checkName('name', name));
+    return this.config(prefix, (keys) => instancesOf(viewOf(name, keys)), options);
+  }
+
   async config<T>(
     prefix: string,
     parse: (keys: Map<string, Buffer>) => T,
@@ -288,6 +314,15 @@ class EtcdClient implements Client {
       report.granted(place.token);
       return new Class(this.#context, place, kind, report);
     });
+  }
+
+  #forRecipes(): RecipeClient {
+    return {
+      keys: this,
+      hold: async (name, options) =>
+        this.#hold(KeyHold, lockClaim([name], options), options, 'work'),
+      untilClosed: (signal, task) => this.#request({ signal }, task),
+    };
   }
 
   #write(change: Change, options: WriteOptions): Promise<TxnResponse> {

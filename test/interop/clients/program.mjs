@@ -1,15 +1,16 @@
 // Runs the commands of programs.ts with the Node.js client.
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { readFileSync } from 'node:fs';
+import { appendFileSync, readFileSync } from 'node:fs';
 import { createInterface } from 'node:readline';
 
 const { connect, createClient } = await import(process.env.CLIENT ?? '@lockstep/client');
 
 const [clients, calls, configs, followers] = [new Map(), new Map(), new Map(), new Map()];
+const [recipes, groups] = [new Map(), new Map()];
 let logs = '';
 process.removeAllListeners('warning').on('warning', (warning) => {
-  if (warning.code === 'LOCKSTEP_CAMPAIGN') logs += `${warning.message}\n`;
+  if (/^LOCKSTEP_(CAMPAIGN|JOB|GROUP)$/.test(warning.code)) logs += `${warning.message}\n`;
   else console.error(warning);
 });
 
@@ -60,6 +61,22 @@ async function runJobs(client, name, { ttl, margin }, call, outer) {
   call.ended += 1;
 }
 
+async function takeTurn(turns, { endings = [], onStop, log }, hold, subject, attempt) {
+  const note = (what) =>
+    log && appendFileSync(log, `${JSON.stringify([what, subject, hold.token])}\n`);
+  const turn = { hold, subject, attempt };
+  const planned = endings[turns.push(turn) - 1];
+  note('begin');
+  const ending = await new Promise((end) => {
+    turn.end = end;
+    if (planned) end(planned);
+    if (onStop !== 'stay') hold.stopping.addEventListener('abort', () => end('return'));
+  });
+  note('end');
+  turn.hasEnded = true;
+  if (ending === 'throw') throw new SyntaxError();
+}
+
 const entryOf = (entry) => entry && { ...entry, value: `${entry.value}` };
 
 function parse(keys) {
@@ -107,6 +124,39 @@ const commands = {
   commit(id, put, value, remove) {
     const hold = calls.get(id).holds.at(-1);
     return outcomeOf(() => hold.commit([{ put, value }, { delete: remove }]));
+  },
+  recipe(id, client, how, name, { endings, onStop, log, ...options }) {
+    const call = { turns: [], outcome: 'pending', caller: new AbortController() };
+    recipes.set(id, call);
+    const work = (hold, what) =>
+      takeTurn(
+        call.turns,
+        { endings, onStop, log },
+        hold,
+        what.due?.getTime() ?? what,
+        what.attempt,
+      );
+    const all = { ...options, signal: call.caller.signal };
+    void outcomeOf(() => clients.get(client)[how](name, all, work)).then((outcome) =>
+      Object.assign(call, { outcome }),
+    );
+  },
+  turns(id) {
+    const { turns, outcome } = recipes.get(id);
+    const describe = ({ hold, subject, attempt, hasEnded }) => {
+      return { subject, attempt, token: hold.token, flags: hasEnded ? 'ended' : flagsOf(hold) };
+    };
+    return { turns: turns.map(describe), outcome };
+  },
+  end(id, ending, subject) {
+    for (const turn of recipes.get(id).turns)
+      if (turn.subject === (subject ?? turn.subject)) turn.end(ending);
+  },
+  cancelRecipe: (id) => recipes.get(id).caller.abort(),
+  instances: (client, name) => clients.get(client).instances(name),
+  async watchedInstances(client, name) {
+    if (!groups.has(client)) groups.set(client, await clients.get(client).watchInstances(name));
+    return groups.get(client).value;
   },
   get: async (client, key) => (await clients.get(client).get(key))?.toString(),
   put: (client, key, value, revision) =>

@@ -53,6 +53,9 @@ export const LANGUAGES: readonly Language[] = [
     : []),
 ];
 
+/** The recipes' scenarios wait for real time. In a short run, mixed-recipes.test.ts has the others. */
+export const RECIPE_LANGUAGES: readonly Language[] = isLong ? LANGUAGES : LANGUAGES.slice(0, 1);
+
 /** Durations are in milliseconds, and `tls` has file names. */
 export interface Connect {
   readonly endpoints: string;
@@ -73,6 +76,46 @@ export interface Options extends Partial<Record<'ttl' | 'margin' | 'wait' | 'per
    * job stop only as the language's users expect: by a signal, context, interrupt or cancellation.
    */
   readonly jobs?: string;
+}
+
+interface RecipeOptions extends Pick<Options, 'ttl' | 'margin' | 'owner'> {
+  /** What work does when it is asked to finish: it returns, or `stay`s until it is told to end. */
+  readonly onStop?: 'stay';
+  /** Work appends `["begin" or "end", DUE or PARTITION, TOKEN]` to this file, as a line of JSON. */
+  readonly log?: string;
+}
+
+export interface JobOptions extends RecipeOptions {
+  readonly every?: number;
+  readonly cron?: string;
+  readonly timeZone?: string;
+  readonly missed?: 'latest' | 'all' | 'none';
+  readonly attempts?: number;
+  readonly backoff?: number;
+  /** How the first runs end by themselves. Later ones last until `end`. */
+  readonly endings?: readonly ('return' | 'throw')[];
+}
+
+export interface GroupOptions extends RecipeOptions {
+  readonly partitions: number;
+  readonly value?: string;
+}
+
+/** One call of a recipe's work. `subject` is the due time or the partition. */
+export interface Turn {
+  readonly subject: number;
+  /** Only for a job. */
+  readonly attempt?: number;
+  readonly token: number;
+  /** As in `Seen`, or `ended` once the work has returned or thrown. */
+  readonly flags: string;
+}
+
+export interface Instance {
+  readonly id: string;
+  readonly owner: string;
+  readonly value: string;
+  readonly partitions: number[];
 }
 
 export interface Entry {
@@ -144,6 +187,11 @@ export class Program {
       semaphore: (permits: number, more: Options = {}) =>
         this.#begin(id, 'semaphore', name, { permits, ...more }),
       locks: (names: string[], more: Options = {}) => this.#begin(id, 'locks', names, more),
+      schedule: (options: JobOptions) => this.#recipe(id, 'schedule', name, options),
+      share: (options: GroupOptions) => this.#recipe(id, 'share', name, options),
+      instances: () => this.#ask<Instance[]>('instances', id, name),
+      /** The first call begins to follow the group, and each reads the current value. */
+      watchedInstances: () => this.#ask<Instance[]>('watchedInstances', id, name),
       /** These two resolve to their result, or to the outcome of their failure. */
       put: (key: string, value: string, ifRevision: number | null = null) =>
         this.#ask<number | string>('put', id, key, value, ifRevision),
@@ -163,6 +211,11 @@ export class Program {
 
   telemetry(): Promise<Telemetry> {
     return this.#ask('telemetry');
+  }
+
+  /** For a crash or a freeze. */
+  signal(signal: NodeJS.Signals): void {
+    this.#child.kill(signal);
   }
 
   /** Ends all work, and closes all clients. */
@@ -201,6 +254,24 @@ export class Program {
         await finish(ending);
         await reaches({ outcome });
       },
+    };
+  }
+
+  #recipe(client: string, how: string, name: string, options: JobOptions | GroupOptions) {
+    const id = randomUUID();
+    const seen = () => this.#ask<{ turns: Turn[]; outcome: string }>('turns', id);
+    /** Ends the running work for this subject, or all running work. */
+    const end = (ending: 'return' | 'throw' = 'return', subject: number | null = null) =>
+      this.#ask('end', id, ending, subject);
+    void this.#ask('recipe', id, client, how, name, { ...LONG, ...options });
+    this.#cleanups.push(end);
+    return {
+      end,
+      turns: async () => (await seen()).turns,
+      /** Cancels the caller's signal, context or task, or interrupts its thread. */
+      cancel: () => this.#ask('cancelRecipe', id),
+      /** `ok` is also the outcome of a close or a cancellation, however the language reports those. */
+      endsWith: (outcome: string) => expect.poll(seen).toMatchObject({ outcome }),
     };
   }
 

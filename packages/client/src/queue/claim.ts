@@ -93,7 +93,7 @@ function claimOf(
   };
 }
 
-const THIS_PROCESS = `${hostname()}:${process.pid}`;
+export const THIS_PROCESS = `${hostname()}:${process.pid}`;
 
 function ownerOf(options: LockOptions, ...otherOptions: string[]): string {
   checkOptions(options, [...HOLD_OPTIONS, 'owner', ...otherOptions]);

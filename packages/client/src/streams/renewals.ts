@@ -53,6 +53,13 @@ export class Renewals {
     this.#send(lease.id);
   }
 
+  /** Renews some lease early, which shows as well as a probe whether the member answers. */
+  renewAny(): boolean {
+    const [lease] = this.#leases;
+    if (lease !== undefined) this.renew(lease);
+    return lease !== undefined;
+  }
+
   forget(lease: Renewable): void {
     this.#unanswered.delete(lease.id);
     this.#leases.delete(lease);

@@ -1,0 +1,24 @@
+// What the instances of a group hold, as their work sees it.
+import { expect } from 'vitest';
+import type { Turn } from './programs.ts';
+
+interface Sharer {
+  turns(): Promise<Turn[]>;
+}
+
+export const heldBy = async ({ turns }: Sharer) =>
+  (await turns()).filter(({ flags }) => flags === 'valid');
+
+/** Waits until each partition has one holder and the shares are even. Returns the tokens. */
+export async function settle(instances: readonly Sharer[], partitions: number) {
+  let held: Turn[] = [];
+  async function look() {
+    const shares = await Promise.all(instances.map(heldBy));
+    const sizes = shares.map(({ length }) => length);
+    held = shares.flat().sort((a, b) => a.subject - b.subject);
+    const isEven = Math.max(...sizes) - Math.min(...sizes) <= 1;
+    return { isEven, held: held.map(({ subject }) => subject) };
+  }
+  await expect.poll(look).toEqual({ isEven: true, held: [...Array(partitions).keys()] });
+  return held.map(({ token }) => token);
+}
