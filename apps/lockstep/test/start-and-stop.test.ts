@@ -12,8 +12,8 @@ describe('a member that starts', () => {
     onTestFinished(() => void vi.useRealTimers());
     const [gate, warn] = [new StartGate(), vi.fn()];
     const reads: ReadIndexWaiter[] = [];
-    const barrier = (waiter: ReadIndexWaiter): void => void reads.push(waiter);
-    const replica = { inContact, barrier } as Replica;
+    const readIndex = (waiter: ReadIndexWaiter): void => void reads.push(waiter);
+    const replica = { inContact, readIndex } as Replica;
     openWhenCaughtUp({ gate, replica, clock: nodeClock, electionMs, warn });
     return { gate, warn, reads };
   }
@@ -75,7 +75,7 @@ describe('a member that stops, with a connection that stays open,', () => {
       return ++applied;
     };
     const clients = new Clients(
-      { member: 1, submit, applying: { ms: () => longMs, waiterOf: () => undefined } },
+      { member: 1, submit, hurry() {}, applying: { ms: () => longMs, waiterOf: () => undefined } },
       {
         clock: { monotonicMs: () => Date.now(), setTimer: nodeClock.setTimer },
         scheduler: { post: (run) => void setTimeout(run, 1) },

@@ -7,7 +7,7 @@ import {
   limitClients,
   type StartGate,
 } from '@lockstep/listener';
-import { clientsOf, type OpenAdapter, type RequestMeter } from '@lockstep/replica';
+import type { OpenAdapter, RequestMeter } from '@lockstep/replica';
 import { Access, type AccessOptions } from './session/access.ts';
 import { ConsulApi, type ConsulApiOptions } from './session/api.ts';
 import { HttpFront } from './session/http.ts';
@@ -54,7 +54,7 @@ export function openConsul(
 ): void {
   const api = new ConsulApi(options);
   const { replica, clock, meter } = options;
-  const clients = clientsOf(replica, options);
+  const clients = replica.clients;
   const front = new HttpFront({ replica, api, access: new Access(options), clients, clock, meter });
   const server = createHttpServer(
     serverOptions(options),

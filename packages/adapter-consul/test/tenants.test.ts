@@ -257,7 +257,7 @@ describe('a login', () => {
       expect((await ask(`PUT kv/web/a${query}`, '', headers)).status).toBe(200);
       expect((await ask(`GET kv/pay/hidden${query}`, '', headers)).status).toBe(403);
     }
-    expect([...replica.clients!.all()].map((one) => one.connection.describe().user)).toEqual([
+    expect([...replica.clients.all()].map((one) => one.connection.describe().user)).toEqual([
       'web',
     ]);
     hurry();
@@ -307,7 +307,7 @@ describe('a login', () => {
     replica.setContact(false);
     const enabled = setAuth(replica, true);
     const written = ask('PUT kv/a');
-    await expect.poll(() => [...replica.clients!.all()][0]?.requests, PATIENT).toBe(1);
+    await expect.poll(() => [...replica.clients.all()][0]?.requests, PATIENT).toBe(1);
     replica.setContact(true);
     await Promise.allSettled([enabled, written]);
     expect(replica.state.revision).toBe(1);

@@ -78,7 +78,7 @@ describe('the lock service', () => {
     const waiters = [];
     for (const lease of leases) await queued(waiters.push(lock(lease)));
     const commands = vi.spyOn(server.replica, 'submit');
-    const barriers = vi.spyOn(server.replica, 'barrier');
+    const barriers = vi.spyOn(server.replica, 'readIndex');
     // Whoever is woken in vain watches anew.
     const watches = vi.spyOn(WatchHub.prototype, 'add');
     for (const turn of [1, 2]) {
@@ -223,7 +223,7 @@ describe('the election service', () => {
     const add = vi.spyOn(WatchHub.prototype, 'add');
     const remove = vi.spyOn(WatchHub.prototype, 'remove');
     const ended = vi.spyOn(RpcCount.prototype, 'ended');
-    const barrier = vi.spyOn(server.replica, 'barrier').mockImplementation(() => undefined);
+    const barrier = vi.spyOn(server.replica, 'readIndex').mockImplementation(() => undefined);
     const observed = observe();
     await expect.poll(() => barrier.mock.calls.length).toBe(1);
     observed.cancel();

@@ -4,7 +4,6 @@ import {
   backgroundSink,
   memberName,
   type QuorumLoss,
-  quorumLossOf,
   type Replica,
   type ReplicaStatus,
 } from '@lockstep/replica';
@@ -93,7 +92,7 @@ export class ClusterMonitor {
     this.addCheck(() => this.clients?.tick() ?? []);
     this.addCheck(() => tenantAlarms(replica.state));
     this.addCheck(() => spaceAlarms(replica.state));
-    this.#quorumLoss = quorumLossOf(replica, clock);
+    this.#quorumLoss = replica.quorumLoss;
     this.#journal = new ClusterJournal(replica, this.nameOf, this.record.bind(this));
     this.#unsubscribe = replica.subscribe(
       backgroundSink({

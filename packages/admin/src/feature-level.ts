@@ -49,10 +49,7 @@ function refusalOf(level: number, obstacles: readonly LevelObstacle[]): ApiError
 
 export function finalizeRoute(replica: Replica): ApiRoute {
   async function answer({ body, audit }: ApiCall): Promise<FinalizeReply> {
-    const result = await new Promise<FinalizeResult>((resolve, reject) => {
-      if (replica.finalizeLevel !== undefined) replica.finalizeLevel(resolve);
-      else reject(new ApiError(409, 'this member cannot hold or raise the feature level'));
-    });
+    const result = await new Promise<FinalizeResult>((resolve) => replica.finalizeLevel(resolve));
     const act = { action: 'finalize upgrade', reason: reasonOf(body.reason) };
     if (result.kind === 'refused') throw refusalOf(result.level, result.obstacles);
     if (result.kind === 'failed') {

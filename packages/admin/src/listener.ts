@@ -8,7 +8,7 @@ import {
   type Secrets,
 } from '@lockstep/listener';
 import type { Sliced } from '@lockstep/model';
-import { type Replica, readIndex } from '@lockstep/replica';
+import type { Replica } from '@lockstep/replica';
 import type { LockRow } from '@lockstep/state-machine';
 import { tenantsOf } from '@lockstep/tenants';
 import { AdminToken } from './admin-token.ts';
@@ -227,7 +227,7 @@ function sendHealth(replica: Replica, response: ServerResponse): void {
     send(response, 503, { health: 'false', reason: 'no space left on the disk' });
     return;
   }
-  readIndex(replica, {
+  replica.readIndex({
     reached: () => {
       const { stalledMs = 0, health } = replica.status();
       if (stalledMs === 0) send(response, 200, { health: 'true' });

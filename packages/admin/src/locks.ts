@@ -1,7 +1,7 @@
 import type { ServerResponse } from 'node:http';
 import { setImmediate as nextIteration } from 'node:timers/promises';
 import type { Sliced } from '@lockstep/model';
-import { type Replica, readIndex } from '@lockstep/replica';
+import type { Replica } from '@lockstep/replica';
 import type { LockRow } from '@lockstep/state-machine';
 import { OneAtATime } from './one-at-a-time.ts';
 import { inSlices } from './replica-calls.ts';
@@ -24,7 +24,7 @@ export class LockListing {
   }
 
   answer(response: ServerResponse, list: ListLocks, tenant?: TenantCaller): void {
-    readIndex(this.#replica, {
+    this.#replica.readIndex({
       reached: ({ clusterMs }) => {
         sendHeaders(response);
         this.#listings

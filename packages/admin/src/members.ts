@@ -8,7 +8,6 @@ import {
   type MembershipChange,
   newEtcdId,
   type Replica,
-  readIndex,
 } from '@lockstep/replica';
 import { hasStarted, type MemberRecord } from '@lockstep/state-machine';
 import { type Audit, auditOf, type RecordAct, reasonOf } from './audit.ts';
@@ -80,7 +79,7 @@ const REFUSALS: Readonly<Record<ChangeRefusal, string>> = {
 
 /** Lists the members and their roles. The read is linearizable. */
 export function showMembers(surroundings: Surroundings, answer: Answer): void {
-  readIndex(surroundings.replica, {
+  surroundings.replica.readIndex({
     reached: () => answer(200, tableOf(surroundings)),
     failed: failed(answer),
   });
@@ -148,7 +147,7 @@ function transferLeader(
       else answer(503, TRANSFER_FAILED);
     });
   };
-  readIndex(replica, { reached: transfer, failed: failed(answer) });
+  replica.readIndex({ reached: transfer, failed: failed(answer) });
 }
 
 const TRANSFER_FAILED = {

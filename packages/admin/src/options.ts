@@ -1,6 +1,6 @@
 import type { IncomingMessage } from 'node:http';
 import type { LockstepError } from '@lockstep/model';
-import { type Replica, readIndex } from '@lockstep/replica';
+import type { Replica } from '@lockstep/replica';
 import {
   acceptedValues,
   acceptsOption,
@@ -41,7 +41,7 @@ const failed = (answer: Answer) => (error: LockstepError) =>
 
 /** Every cluster option with its value, linearizable. */
 export function showOptions(replica: Replica, answer: Answer): void {
-  readIndex(replica, {
+  replica.readIndex({
     reached: () => answer(200, { options: replica.state.options().map(rowOf) }),
     failed: failed(answer),
   });

@@ -7,7 +7,7 @@ import {
   type Secrets,
 } from '@lockstep/listener';
 import { LeaseKind } from '@lockstep/model';
-import { memberName, type Replica, readIndex } from '@lockstep/replica';
+import { memberName, type Replica } from '@lockstep/replica';
 import { AdminToken } from './admin-token.ts';
 import { type AccessRules, refusalOf, requireToken } from './guard.ts';
 import { type ApiRoute, callRoute } from './route.ts';
@@ -34,7 +34,7 @@ export function sendReadiness(
   // A read index would wait for the request timeout, which is longer than a probe's.
   else if (!replica.inContact) refuse('the member has no contact with a quorum');
   else {
-    readIndex(replica, {
+    replica.readIndex({
       reached: () => {
         const { stalledMs = 0, health } = replica.status();
         const query = new URLSearchParams(response.req.url?.split('?')[1]);

@@ -1,7 +1,7 @@
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import { Readable } from 'node:stream';
 import { pipeline } from 'node:stream/promises';
-import { backupBytes, type Replica, readIndex } from '@lockstep/replica';
+import { backupBytes, type Replica } from '@lockstep/replica';
 import { type Audit, auditOf, reasonOf } from './audit.ts';
 
 /**
@@ -31,5 +31,5 @@ export function sendSnapshot(
         .finally(() => view.close());
     });
   if (replica.status().leader === 0) send();
-  else readIndex(replica, { reached: send, failed: send });
+  else replica.readIndex({ reached: send, failed: send });
 }

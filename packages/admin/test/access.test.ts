@@ -203,8 +203,8 @@ describe('the admin port over TLS, with a token and admin certificates', () => {
   it('learns the tenants before it trusts a certificate, if it has not joined yet', async () => {
     const { ask, replica } = await openSecure({}, { token: undefined });
     Object.defineProperty(replica, 'joined', { value: false });
-    const barrier = replica.barrier.bind(replica);
-    const caughtUp = vi.spyOn(replica, 'barrier');
+    const barrier = replica.readIndex.bind(replica);
+    const caughtUp = vi.spyOn(replica, 'readIndex');
     caughtUp.mockImplementationOnce((waiter) => {
       void addTenant(replica, 'pay', { certificates: ['app'] }).then(() => barrier(waiter));
     });

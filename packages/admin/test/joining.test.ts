@@ -25,8 +25,8 @@ it('shows no data to a local user who asks before the member has learned of logi
   onTestFinished(close);
   hideSockets();
   Object.defineProperty(replica, 'joined', { value: false });
-  const barrier = replica.barrier.bind(replica);
-  vi.spyOn(replica, 'barrier').mockImplementationOnce((waiter) => {
+  const barrier = replica.readIndex.bind(replica);
+  vi.spyOn(replica, 'readIndex').mockImplementationOnce((waiter) => {
     void setAuth(replica, true).then(() => barrier(waiter));
   });
   expect((await fetch(`http://127.0.0.1:${admin.port}/locks`)).status).toBe(403);

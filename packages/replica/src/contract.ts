@@ -31,9 +31,9 @@ export interface Replica {
   readonly incarnation: Incarnation;
   /** This member's applied state. Reading it never blocks. */
   readonly state: StateView;
-  /** Use `clientsOf`. */
-  readonly clients?: Clients | undefined;
-  readonly applying?: Applying | undefined;
+  /** The connections of all protocols, and their scheduler. */
+  readonly clients: Clients;
+  readonly applying: Applying;
 
   /**
    * Proposes a command, directly or through the leader, and takes ownership of the bytes. A
@@ -44,16 +44,20 @@ export interface Replica {
   submit(command: Uint8Array, waiter?: CommandWaiter, deferred?: boolean): Sequence;
 
   /** Ends the wait of deferred commands. */
-  hurry?(): void;
+  hurry(): void;
 
-  /** @deprecated Call `readIndex(replica, waiter)`. An implementation still provides this. */
-  barrier(waiter: ReadIndexWaiter): void;
+  /**
+   * Begins a linearizable read. Calls back once the member has applied everything that was
+   * committed at the time of the call, in the order of the calls. Reads of one iteration share one
+   * read index.
+   */
+  readIndex(waiter: ReadIndexWaiter): void;
 
   /** Renews a lease through the log. Renewals are batched, and answered after commit. */
   renew(lease: LeaseHandle, waiter: RenewalWaiter): void;
 
   /** Sends the waiting renewals as soon as possible, instead of waiting for a full batch. */
-  hurryRenewals?(): void;
+  hurryRenewals(): void;
 
   /** Values of history versions, in the order asked, from unflushed batches or the checkpoint. */
   readHistory(
@@ -74,7 +78,7 @@ export interface Replica {
    * Call when a client reads without a read index, or starts a watch. For the next second the
    * leader sends this member every commit at once; otherwise it may lag by some milliseconds.
    */
-  attend?(): void;
+  attend(): void;
 
   /**
    * Sends a small message to every other member, best effort and unordered with the log. It
@@ -89,15 +93,17 @@ export interface Replica {
    * acknowledged a frame of this member, or this member leads with a live quorum.
    */
   readonly inContact: boolean;
-  /** Use `quorumLossOf`. */
-  readonly quorumLoss?: QuorumLoss | undefined;
+  readonly quorumLoss: QuorumLoss;
   /** False until local replay is done; then local (serializable) reads may be answered. */
   readonly serving: boolean;
-  /** See `hasJoined`. Defaults to `serving`. */
-  readonly joined?: boolean | undefined;
+  /**
+   * False on a member that started without data, until it has caught up once. Its state has no keys
+   * and no users before that, so a request must first wait for `readIndex`.
+   */
+  readonly joined: boolean;
   /** As in `status`, for checks that run several times a second. */
-  readonly stalledMs?: number | undefined;
-  readonly diskFull?: boolean | undefined;
+  readonly stalledMs: number;
+  readonly diskFull: boolean;
 
   /** Transfers leadership to `target`, or to the most caught-up voter. */
   transferLeadership(
@@ -109,7 +115,7 @@ export interface Replica {
    * Raises the feature level to the highest that the members support, even if some hold it. Every
    * member must be running and support that level.
    */
-  finalizeLevel?(done: (result: FinalizeResult) => void): void;
+  finalizeLevel(done: (result: FinalizeResult) => void): void;
 }
 
 /** A loss counts from when the member notices it, so its own stall uses up no grace period. */
@@ -134,13 +140,6 @@ export interface LevelObstacle {
   readonly member: string;
   readonly reason: 'older' | 'not-started' | 'not-connected' | 'no-answer';
 }
-
-/**
- * Begins a linearizable read. Calls back once the member has applied everything that was committed
- * at the time of the call, in the order of the calls. Reads of one iteration share one read index.
- */
-export const readIndex = (replica: Replica, waiter: ReadIndexWaiter): void =>
-  replica.barrier(waiter);
 
 /**
  * With this many clients ahead in a lock's queue, a deferred command costs nothing: their
@@ -247,10 +246,3 @@ export interface ReplicaObserver {
   imageCut(state: StateView): void;
   imageDurable(wallMs: number): void;
 }
-
-/**
- * False on a member that started without data, until it has caught up once. Its state has no keys
- * and no users before that, so a request must first wait for `readIndex`.
- */
-export const hasJoined = (replica: Pick<Replica, 'serving' | 'joined'>): boolean =>
-  replica.joined ?? replica.serving;

@@ -15,7 +15,7 @@ export {
 export { CheckpointChanges } from './checkpoint/checkpoint-changes.ts';
 export { readConfiguration } from './checkpoint/configuration-format.ts';
 export type { Client, ClientDescription, Connection } from './clients/client.ts';
-export { Clients, clientsOf } from './clients/clients.ts';
+export { Clients } from './clients/clients.ts';
 export type { Estimate } from './clients/demand.ts';
 export type { Flow, Task } from './clients/flow.ts';
 export * from './contract.ts';
@@ -47,7 +47,6 @@ export {
   newEtcdId,
 } from './membership/membership-change.ts';
 export { isLedByAnother, levelRefusal, peerRefusal } from './membership/peer-identity.ts';
-export { quorumLossOf } from './membership/quorum-loss.ts';
 export {
   DEFAULT_TUNING,
   type MemberDirectory,
@@ -60,6 +59,7 @@ export { POSITION, type Position, readPosition } from './recovery/position-messa
 export { type MemberReplica, openReplica } from './replica.ts';
 export { LATENCY_BOUNDS_MS, NOT_TIMED, RequestMeter } from './request-meter.ts';
 export { backgroundSink } from './requests/subscribers.ts';
+export { clientsOf, readIndex } from './shorthands.ts';
 export { LocalCheckpoint } from './testing/local-checkpoint.ts';
 export {
   createLocalReplica,

@@ -1,12 +1,12 @@
 // For work outside the hot paths, where a promise costs nothing that matters.
 import type { ClusterTimeMs } from '@lockstep/model';
 import type { CommandOutcome } from '@lockstep/state-machine';
-import { type Caller, type Replica, readIndex } from './contract.ts';
+import type { Caller, Replica } from './contract.ts';
 
 /** Waits for a read index, and resolves to the cluster time. */
 export function caughtUp(replica: Replica): Promise<ClusterTimeMs> {
   return new Promise((resolve, failed) => {
-    readIndex(replica, {
+    replica.readIndex({
       reached: ({ clusterMs }) => resolve(Math.max(clusterMs, replica.state.time)),
       failed,
     });

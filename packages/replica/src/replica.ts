@@ -26,17 +26,16 @@ import {
 import { type HistoryDone, HistoryReader } from './checkpoint/history-reader.ts';
 import type { Arrivals } from './clients/arrivals.ts';
 import { Clients } from './clients/clients.ts';
-import {
-  type Applying,
-  type Caller,
-  type CommandWaiter,
-  type EventSink,
-  type FinalizeResult,
-  type ReadIndexWaiter,
-  type RenewalWaiter,
-  type Replica,
-  type ReplicaStatus,
-  readIndex,
+import type { Applying } from './clients/submitter.ts';
+import type {
+  Caller,
+  CommandWaiter,
+  EventSink,
+  FinalizeResult,
+  ReadIndexWaiter,
+  RenewalWaiter,
+  Replica,
+  ReplicaStatus,
 } from './contract.ts';
 import type { Engine } from './engine.ts';
 import { finalizeLevel } from './leader/finalize.ts';
@@ -59,14 +58,14 @@ export interface MemberReplica extends Replica {
   /** Read-only access to the engine, for the simulator's invariants. */
   readonly raft: Pick<Engine, 'role' | 'leader' | 'term' | 'commit' | 'lastIndex' | 'status'>;
   /** The highest index for which a read waits, or 0. Also for the simulator's invariants. */
-  readonly awaitedReadIndex?: Index;
+  readonly awaitedReadIndex: Index;
   /**
    * First step of an orderly stop: a leader tries to transfer leadership while the adapters are
    * still open. Their requests wait meanwhile, and go to the new leader.
    */
   handOver(done: () => void): void;
   /** Stops the member if the incarnation on record at a peer shows that its directory is older. */
-  checkIncarnation?(recorded: Incarnation): void;
+  checkIncarnation(recorded: Incarnation): void;
   /** Sets the one follower of the log. Call it at once, before the log can be compacted. */
   followLog(follower: LogFollower): FollowedLog;
   /** Transfers leadership if possible, answers waiters, syncs the checkpoint and closes files. */
@@ -281,7 +280,7 @@ class Member implements MemberReplica {
     this.#parts.wake();
   }
 
-  barrier(waiter: ReadIndexWaiter): void {
+  readIndex(waiter: ReadIndexWaiter): void {
     const parts = this.#parts;
     const refusal = this.#refusal(READER);
     if (refusal !== undefined) this.#refuse(waiter, refusal);
@@ -504,7 +503,7 @@ class Member implements MemberReplica {
    * which a leader may still count.
    */
   #regainTrust(): void {
-    readIndex(this, {
+    this.readIndex({
       reached: () => {
         const { machine, forwarder } = this.#parts;
         if (machine.lastSequence(this.member, forwarder.incarnation) === 0) {

@@ -1,7 +1,6 @@
 import { LeaseKind } from '@lockstep/model';
 import { ELECTION_TIMEOUT_OPTION, encodeSetOption } from '@lockstep/state-machine';
 import { describe, expect, it } from 'vitest';
-import { readIndex } from '../src/index.ts';
 import { journalCommand } from './journal-extension.ts';
 import { World } from './test-world.ts';
 
@@ -166,7 +165,7 @@ describe('a cluster of three', () => {
     world.time.until('it is answered', () => leader.outcome('w') !== undefined);
     const saw: string[] = [];
     for (const member of world.members) {
-      member.replica.barrier({
+      member.replica.readIndex({
         reached: ({ clusterMs, wallMs }) => {
           expect(clusterMs).toBeGreaterThan(0);
           expect(wallMs).toBeGreaterThan(1_600_000_000_000);
@@ -184,7 +183,7 @@ describe('a cluster of three', () => {
     const old = world.elect();
     world.isolate(old);
     const outcomes: string[] = [];
-    old.replica.barrier({
+    old.replica.readIndex({
       reached: () => outcomes.push('reached'),
       failed: (error) => outcomes.push(error.code),
     });
@@ -255,7 +254,7 @@ describe('a cluster of three', () => {
     world.start(lonely);
     const outcomes: string[] = [];
     lonely.write('w');
-    lonely.replica.barrier({
+    lonely.replica.readIndex({
       reached: () => outcomes.push('reached'),
       failed: (error) => outcomes.push(error.code),
     });
@@ -368,7 +367,7 @@ it('a member that restarts alone serves when its first read completes', () => {
   world.start(only);
   const { replica } = only;
   let seen: unknown;
-  readIndex(replica, {
+  replica.readIndex({
     reached: () => (seen = { serving: replica.serving, inContact: replica.inContact }),
     failed: (error) => (seen = error),
   });

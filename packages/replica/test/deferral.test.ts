@@ -21,7 +21,7 @@ function read(member: TestMember) {
   const reached = () => {
     result.reached = true;
   };
-  member.replica.barrier({ reached, failed: () => {} });
+  member.replica.readIndex({ reached, failed: () => {} });
   return result;
 }
 
@@ -84,7 +84,7 @@ describe('a leader with idle followers', () => {
 
   it('sends every commit at once to a follower that watches or reads local state', () => {
     const { world, leader, followers } = idleCluster();
-    followers[0]!.replica.attend?.();
+    followers[0]!.replica.attend();
     followers[1]!.idle = false;
     world.time.advance(100);
     leader.write('a');
@@ -181,7 +181,7 @@ describe('a deferred command', () => {
     world.time.advance(2 * DEFERRAL_MS);
     expect(member.has('a')).toBe(true);
     member.write('b', true);
-    member.replica.hurry?.();
+    member.replica.hurry();
     world.time.settle();
     expect(member.has('b')).toBe(true);
   });

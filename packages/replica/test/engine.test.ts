@@ -1,6 +1,6 @@
 import { createRaft, type Message, type Ready } from '@lockstep/raft';
 import { describe, expect, it } from 'vitest';
-import { type CreateEngine, type Engine, readIndex } from '../src/index.ts';
+import type { CreateEngine, Engine } from '../src/index.ts';
 import { engineContract } from '../src/testing/index.ts';
 import { FixedLeader } from './fixed-leader.ts';
 import { World } from './test-world.ts';
@@ -94,7 +94,7 @@ it('a cluster writes, reads and restarts on the engine that it is given', () => 
 
   const seen: unknown[] = [];
   for (const member of members) {
-    readIndex(member.replica, {
+    member.replica.readIndex({
       reached: () => seen.push(member.has('from 3') && member.has('later')),
       failed: (error) => seen.push(error),
     });

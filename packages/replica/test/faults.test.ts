@@ -85,7 +85,7 @@ class Havoc {
   #read(member: TestMember): void {
     const seen = this.settle();
     const { life } = member;
-    member.replica.barrier({
+    member.replica.readIndex({
       reached: () => {
         if (!life.alive) return;
         for (const text of seen) if (!member.has(text)) this.staleReads.push(text);

@@ -23,7 +23,7 @@ function read(member: TestMember, text: string): { saw?: boolean } {
   const reached = (): void => {
     result.saw = member.has(text);
   };
-  member.replica.barrier({ reached, failed: () => {} });
+  member.replica.readIndex({ reached, failed: () => {} });
   return result;
 }
 

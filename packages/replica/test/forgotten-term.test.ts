@@ -1,6 +1,5 @@
 import { encodeAddMember, encodeRemoveMember } from '@lockstep/state-machine';
 import { describe, expect, it } from 'vitest';
-import { readIndex } from '../src/index.ts';
 import { type TestMember, World } from './test-world.ts';
 
 const SEGMENT = 'wal/00000001.wal';
@@ -82,7 +81,7 @@ describe.each([
     expect(victim.has('lock')).toBe(true);
     world.rejoin(deposed);
     let read: string | undefined;
-    readIndex(deposed.replica, {
+    deposed.replica.readIndex({
       reached() {
         read = deposed.has('lock') ? 'held' : 'free';
       },

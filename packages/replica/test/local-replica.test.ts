@@ -51,7 +51,7 @@ describe('a local replica', () => {
     const { world, replica } = openLocal();
     const order: string[] = [];
     replica.submit(journalCommand('w'), { applied: () => order.push('w'), failed: () => {} });
-    replica.barrier({ reached: () => order.push('barrier'), failed: () => {} });
+    replica.readIndex({ reached: () => order.push('barrier'), failed: () => {} });
     world.settle();
     expect(order).toEqual(['w', 'barrier']);
   });

@@ -23,7 +23,12 @@ function open(linkMs, isCut = (_from, _nowMs) => false, hung = 0, applyMs = APPL
       for (const other of members.filter((_, at) => at + 1 !== id))
         time.setTimer(linkMs, () => other.received(id, name, payload));
     };
-    const replica = { member: id, submit, applying: { ms: () => applyMs, waiterOf() {} } };
+    const replica = {
+      member: id,
+      submit,
+      hurry() {},
+      applying: { ms: () => applyMs, waiterOf() {} },
+    };
     const member = { id, gossip, isAlone: () => false, hasWorkLeft: () => false };
     return new Clients(replica, { clock: time, scheduler: time }, true, member);
   });

@@ -42,7 +42,7 @@ function write(replica: MemberReplica, text: string): Promise<string> {
 
 function barrier(replica: MemberReplica): Promise<void> {
   return new Promise((resolve, reject) => {
-    replica.barrier({ reached: () => resolve(), failed: reject });
+    replica.readIndex({ reached: () => resolve(), failed: reject });
   });
 }
 

@@ -9,7 +9,7 @@ function servedWithoutContact(world: World): number[] {
   const without: number[] = [];
   let open = running.length;
   for (const { id, replica } of running) {
-    replica.barrier({
+    replica.readIndex({
       reached: () => {
         open--;
         if (!replica.inContact) without.push(id);

@@ -78,7 +78,7 @@ const mutants: Record<string, Mutant> = {
     caught: /LinearizableRead/,
     defects: {
       replica: (replica) => {
-        replica.barrier = (waiter) => waiter.reached({ clusterMs: 0, wallMs: 0 });
+        replica.readIndex = (waiter) => waiter.reached({ clusterMs: 0, wallMs: 0 });
         return replica;
       },
     },
@@ -107,7 +107,7 @@ const mutants: Record<string, Mutant> = {
     caught: /LinearizableRead/,
     defects: {
       adapter: (replica) => {
-        replica.barrier = (waiter) => waiter.reached({ clusterMs: 0, wallMs: 0 });
+        replica.readIndex = (waiter) => waiter.reached({ clusterMs: 0, wallMs: 0 });
         return replica;
       },
     },

@@ -1,6 +1,6 @@
 // The facts for the listener's access rules, from this member's settings and the cluster's state.
 import { type ClusterAccess, enforceAccess, type PortAccess, RefusalLog } from '@lockstep/listener';
-import { hasJoined, type Replica } from '@lockstep/replica';
+import type { Replica } from '@lockstep/replica';
 import type { StateView } from '@lockstep/state-machine';
 import { tenantsOf } from '@lockstep/tenants';
 import { addressesOf } from '../settings/option-value.ts';
@@ -65,7 +65,7 @@ export function startAccessPolicy(
   const cluster = (): ClusterAccess => clusterAccessOf(given, replica()?.state);
   enforceAccess({
     cluster,
-    isInformed: () => replica() !== undefined && hasJoined(replica()!),
+    isInformed: () => replica() !== undefined && replica()!.joined,
     ports: new Map(portAccessOf(given).map((port) => [`--listen-${port.name}`, port])),
     onRefusal: (text) => refusals.add(text),
   });

@@ -20,7 +20,6 @@ import {
   WaitMonitor,
 } from '@lockstep/admin';
 import { isAdminDataOpen, RefusalLog } from '@lockstep/listener';
-import { hasJoined } from '@lockstep/replica';
 import type { Closable } from '../member/shutdown.ts';
 import { addressesOf, parseAddress, parseList } from '../settings/option-value.ts';
 import { listenAddressesOf } from '../settings/security.ts';
@@ -85,7 +84,7 @@ export async function openAdmin(
   };
   const peersSecured = security.peers !== undefined;
   const isOpen = settings['open-admin'] === 'true';
-  const guarded = (): boolean => !hasJoined(replica) || !isAdminDataOpen(member.access(), isOpen);
+  const guarded = (): boolean => !replica.joined || !isAdminDataOpen(member.access(), isOpen);
   return new Promise((resolve, reject) => {
     startAdmin({ ...options, peersSecured, metrics, guarded, isProtected }, (error, admin) =>
       error === undefined ? resolve(admin) : reject(error),

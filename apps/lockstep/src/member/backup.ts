@@ -3,7 +3,7 @@ import type { ClusterMonitor } from '@lockstep/admin';
 import type { BackupPoint, BackupView } from '@lockstep/admin/api';
 import type { ArchiverOptions, ArchiverStatus, Point } from '@lockstep/backup';
 import { LockstepError } from '@lockstep/model';
-import { hasJoined, type MemberReplica, memberName } from '@lockstep/replica';
+import { type MemberReplica, memberName } from '@lockstep/replica';
 import type { AnyKeyspace } from '@lockstep/state-machine';
 import { parseDuration, parseList } from '../settings/option-value.ts';
 import type { SettingsLog } from '../settings/secret-file.ts';
@@ -69,7 +69,7 @@ export async function prepareBackup(
     monitor.backup = () => ({ ...fixed, ...viewOf(archiver.status(), replica) });
     const resetAlarms = checkForReset(target);
     monitor.addCheck(() =>
-      archiver.status().progress && hasJoined(replica) ? resetAlarms(replica.state) : [],
+      archiver.status().progress && replica.joined ? resetAlarms(replica.state) : [],
     );
     return { close: (done) => void archiver.close().then(done) };
   };

@@ -1,7 +1,7 @@
 // How long a stopping member waits for its clients. Its ports are closed meanwhile, so the wait is
 // part of the time for which it is away. Watches, blocked clients and idle pools never close by
 // themselves, so the wait also ends when no request makes progress.
-import { type Replica, readIndex } from '@lockstep/replica';
+import type { Replica } from '@lockstep/replica';
 
 /** Requests that are still in progress are cut off after this long. */
 const DRAIN_MS_MAX = 1000;
@@ -30,12 +30,12 @@ export function workOf(replica: Replica, servers: readonly { isBusy?(): boolean 
       process.getActiveResourcesInfo().some((kind) => kind.endsWith('WriteWrap')),
     progress() {
       let sum = 0;
-      for (const client of replica.clients?.all() ?? [])
+      for (const client of replica.clients.all())
         sum += client.workMs + client.throttledMs + client.bytesIn + client.bytesOut;
       return sum;
     },
     readsDone: () =>
-      new Promise((done) => readIndex(replica, { reached: () => done(), failed: () => done() })),
+      new Promise((done) => replica.readIndex({ reached: () => done(), failed: () => done() })),
   };
 }
 

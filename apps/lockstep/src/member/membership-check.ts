@@ -58,7 +58,7 @@ export function watchMembership(watch: MembershipWatch): {
     if (reason !== undefined) watch.ended(reason);
     // Peers also refuse an incarnation that is lower than one they have seen.
     const record = description.members.find(({ id }) => id === member);
-    replica.checkIncarnation?.(record?.incarnation ?? 0);
+    replica.checkIncarnation(record?.incarnation ?? 0);
   }
 
   const isAbsent = (peer: MemberId): boolean =>

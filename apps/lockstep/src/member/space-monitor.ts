@@ -83,7 +83,7 @@ export class SpaceMonitor {
   }
 
   #reportDisk(): void {
-    const isFull = this.#replica.diskFull ?? this.#replica.status().diskFull === true;
+    const isFull = this.#replica.diskFull;
     if (isFull === this.#isDiskFull) return;
     this.#isDiskFull = isFull;
     if (!isFull) this.#log.info('The disk has space again.');

@@ -1,6 +1,6 @@
 import type { StartGate } from '@lockstep/listener';
 import type { Clock, Timer } from '@lockstep/model';
-import { type Replica, readIndex } from '@lockstep/replica';
+import type { Replica } from '@lockstep/replica';
 import type { Closable } from './shutdown.ts';
 
 const STEP_MS = 250;
@@ -44,7 +44,7 @@ export function openWhenCaughtUp({ gate, replica, clock, electionMs, warn }: Sta
     noQuorumMs += STEP_MS;
     timer = clock.setTimer(STEP_MS, step);
     // Reads complete in order. With one at every step, the gate opens before a health check passes.
-    readIndex(replica, { reached: open, failed: () => undefined });
+    replica.readIndex({ reached: open, failed: () => undefined });
   }
   step();
   return {

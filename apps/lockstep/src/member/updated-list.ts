@@ -1,6 +1,6 @@
 // Playbooks write `--initial-cluster` from their inventory on every run, so it follows the members
 // as they come and go. Such a list is accepted, but one that describes another cluster is not.
-import { type Replica, readIndex } from '@lockstep/replica';
+import type { Replica } from '@lockstep/replica';
 import { formatAddress, parseCluster } from '../settings/option-value.ts';
 import type { Settings } from '../settings/settings.ts';
 import { type InitialCluster, initialClusterOf, isEnsemble } from './initial-cluster.ts';
@@ -52,7 +52,7 @@ export function checkUpdatedList(
   if (list === '' || joins || isEnsemble(list)) return;
   if (initialClusterOf(settings).clusterId === initial.clusterId) return;
   const ask = (): void =>
-    readIndex(replica, {
+    replica.readIndex({
       reached() {
         const verdict = judgeList(list, replica.state.members());
         if (verdict !== undefined) report(verdict);

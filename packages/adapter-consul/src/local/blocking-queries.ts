@@ -2,14 +2,10 @@ import { clientOn, countRefusal } from '@lockstep/listener';
 import type { ByteString, Clock, LockstepError, Random, Scheduler, Timer } from '@lockstep/model';
 import {
   type Clients,
-  clientsOf,
   type Flow,
-  hasJoined,
   type QuorumLoss,
-  quorumLossOf,
   RefusedAttempts,
   type Replica,
-  readIndex,
   type UnqueuedWaiter,
 } from '@lockstep/replica';
 import type { AnyKeyspace, AppliedTransaction, StateView, TenantId } from '@lockstep/state-machine';
@@ -103,9 +99,9 @@ export class BlockingQueries {
   constructor(replica: Replica, ports: Ports) {
     this.#replica = replica;
     this.#ports = ports;
-    this.#clients = clientsOf(replica, ports);
+    this.#clients = replica.clients;
     this.#scans = new PrefixScans(replica);
-    this.#quorumLoss = quorumLossOf(replica, ports.clock);
+    this.#quorumLoss = replica.quorumLoss;
     this.oldDeletions = new OldDeletions(replica, ports.clock);
     const open = this.#open;
     this.#unsubscribe = replica.subscribe({
@@ -174,9 +170,9 @@ export class BlockingQueries {
   /** Runs `then` in the call's flow once the state is new enough, or fails the call. */
   whenCurrent(call: Call, options: ReadOptions, then: () => void): void {
     const reached = (): void => this.flowOf(call).read(READ, 0, then);
-    if (options.consistency === 'stale') this.#replica.attend?.();
-    if (this.#allowsLocal(options) && hasJoined(this.#replica)) reached();
-    else readIndex(this.#replica, { reached, failed: (why) => this.#fail(call, why) });
+    if (options.consistency === 'stale') this.#replica.attend();
+    if (this.#allowsLocal(options) && this.#replica.joined) reached();
+    else this.#replica.readIndex({ reached, failed: (why) => this.#fail(call, why) });
   }
 
   scan(call: Call, request: ScanRequest, done: (listings: readonly Listing[]) => void): void {
@@ -337,7 +333,7 @@ export class BlockingQueries {
       this.#checkQuorumLater();
     };
     this.#quorumTimer = this.#ports.clock.setTimer(QUORUM_CHECK_MS, () =>
-      readIndex(this.#replica, { reached: () => checked(), failed: checked }),
+      this.#replica.readIndex({ reached: () => checked(), failed: checked }),
     );
   }
 

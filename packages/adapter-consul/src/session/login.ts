@@ -1,6 +1,6 @@
 import { isAdministratorSocket } from '@lockstep/listener';
 import type { Clock, Principal } from '@lockstep/model';
-import { hasJoined, type Replica, readIndex } from '@lockstep/replica';
+import type { Replica } from '@lockstep/replica';
 import { gateOf, type TenantGate } from '@lockstep/tenants';
 import { type Reply, textReply } from '../wire/call.ts';
 import { failureReply, PERMISSION_DENIED } from '../wire/errors.ts';
@@ -45,10 +45,10 @@ export class Login {
         if (found === undefined) this.#done(call, UNKNOWN_TOKEN);
         else this.#enter(call, found);
       });
-    } else if (hasJoined(this.#replica)) this.#withoutSecret(call, token);
+    } else if (this.#replica.joined) this.#withoutSecret(call, token);
     else {
       // This member may not yet know the tenants, or that clients must log in.
-      readIndex(this.#replica, {
+      this.#replica.readIndex({
         reached: () => this.#withoutSecret(call, token),
         failed: (error) => this.#done(call, failureReply(error)),
       });

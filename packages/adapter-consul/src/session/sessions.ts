@@ -1,5 +1,4 @@
 import { type ByteString, changesMs, NO_LEASE, type Random, SINCE } from '@lockstep/model';
-import { readIndex } from '@lockstep/replica';
 import type { LiveRecord, StateReader, StateView } from '@lockstep/state-machine';
 import { isInherited } from '@lockstep/state-machine';
 import type { Listing } from '../local/prefix-scans.ts';
@@ -158,7 +157,7 @@ export function renewSession(context: Context, call: Call, id: ByteString): void
   };
   // The session may be new and not yet applied here, so look again after a read index.
   renew(() =>
-    readIndex(replica, {
+    replica.readIndex({
       reached: () => renew(notFound),
       failed: (error) => call.reply(failureReply(error)),
     }),

@@ -70,7 +70,7 @@ export class WatchHub implements EventSink {
   }
 
   add(subscriber: Subscriber): void {
-    this.#replica.attend?.();
+    this.#replica.attend();
     this.#parked.delete(subscriber);
     const { range } = subscriber;
     if (!range.single) {

@@ -7,16 +7,14 @@ import {
   LIMITS,
   writeCommandHead,
 } from '@lockstep/model';
-import {
-  type Clients,
-  type Connection,
-  clientsOf,
-  type Estimate,
-  type Flow,
-  type ReadIndexWaiter,
-  type Replica,
-  type RequestMeter,
-  readIndex,
+import type {
+  Clients,
+  Connection,
+  Estimate,
+  Flow,
+  ReadIndexWaiter,
+  Replica,
+  RequestMeter,
 } from '@lockstep/replica';
 import type { MemberRecord } from '@lockstep/state-machine';
 import { gateOf } from '@lockstep/tenants';
@@ -152,7 +150,7 @@ export class EtcdServer {
     this.ports = ports;
     this.settings = settings;
     this.hub = hub;
-    this.#clients = clientsOf(replica, ports);
+    this.#clients = replica.clients;
     this.metrics = new EtcdMetrics(this);
     this.identity = new Identity(
       replica,
@@ -315,7 +313,7 @@ export class EtcdServer {
       reached,
       failed: (error) => failed(rpcError(etcdErrorOf(error))),
     };
-    readIndex(this.replica, waiter);
+    this.replica.readIndex(waiter);
   }
 
   /** @deprecated Use `readIndex`. */

@@ -156,7 +156,7 @@ export class KvService {
     answer: () => void,
   ): void {
     const server = this.#server;
-    if (serializable) server.replica.attend?.();
+    if (serializable) server.replica.attend();
     if (!serializable) server.read(call, failed, answer, kind);
     else if (server.replica.serving) server.step(call, failed, answer, kind);
     else failed(rpcError('NO_LEADER'));

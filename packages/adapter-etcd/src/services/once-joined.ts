@@ -1,4 +1,3 @@
-import { hasJoined } from '@lockstep/replica';
 import type { EtcdServer } from '../local/server.ts';
 import * as api from '../wire/api.ts';
 import type { RpcError, ServerStreamHandler, StreamHandler, UnaryHandler } from '../wire/call.ts';
@@ -14,7 +13,7 @@ export function onceJoined(server: EtcdServer, route: Route): Route {
   if (route.always && route.rpc !== api.MAINTENANCE.status) return route;
   if (route.kind === 'unary') {
     const handler: UnaryHandler<unknown, unknown> = (request, call, done) => {
-      if (hasJoined(replica)) route.handler(request, call, done);
+      if (replica.joined) route.handler(request, call, done);
       else server.readIndex(() => route.handler(request, call, done), done);
     };
     return { ...route, handler };
@@ -22,13 +21,13 @@ export function onceJoined(server: EtcdServer, route: Route): Route {
   if (route.kind === 'server-stream') {
     const handler: ServerStreamHandler<unknown, unknown> = (request, call) => {
       const failed = (error: RpcError): void => call.end(error);
-      if (hasJoined(replica)) route.handler(request, call);
+      if (replica.joined) route.handler(request, call);
       else server.readIndex(() => route.handler(request, call), failed);
     };
     return { ...route, handler };
   }
   const handler: StreamHandler<unknown, unknown> = (call) => {
-    if (hasJoined(replica)) route.handler(call);
+    if (replica.joined) route.handler(call);
     else server.readIndex(holdStream(call, route.handler), (error) => call.end(error));
   };
   return { ...route, handler };

@@ -130,7 +130,7 @@ class WatchStream {
     this.#connection.callBytes += bytesOf(watcher);
     if (watcher.live) this.#server.hub.add(watcher);
     else {
-      this.#server.replica.attend?.();
+      this.#server.replica.attend();
       this.#reader.add(watcher);
     }
     if (options.progressNotify) this.#startProgressTimer();

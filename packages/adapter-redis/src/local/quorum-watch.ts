@@ -1,6 +1,6 @@
 import type { Clock } from '@lockstep/model';
 import { CUT_OFF_ELECTIONS } from '@lockstep/model';
-import { hasJoined, type QuorumLoss, quorumLossOf, type Replica } from '@lockstep/replica';
+import type { QuorumLoss, Replica } from '@lockstep/replica';
 import { ELECTION_TIMEOUT_OPTION } from '@lockstep/state-machine';
 
 /** The threshold after which health checks fail for lack of a quorum. */
@@ -11,7 +11,7 @@ export class QuorumWatch {
   #timedOutMs = Number.NEGATIVE_INFINITY;
 
   constructor(replica: Replica, clock: Clock) {
-    this.loss = quorumLossOf(replica, clock);
+    this.loss = replica.quorumLoss;
     this.#replica = replica;
     this.#clock = clock;
   }
@@ -33,6 +33,6 @@ export class QuorumWatch {
     const replica = this.#replica;
     if (replica.inContact) return false;
     const graceMs = CUT_OFF_ELECTIONS * replica.state.option(ELECTION_TIMEOUT_OPTION);
-    return !hasJoined(replica) || this.loss.ms > graceMs;
+    return !replica.joined || this.loss.ms > graceMs;
   }
 }

@@ -1,5 +1,4 @@
 import { type ByteString, NameMap, SINCE } from '@lockstep/model';
-import { readIndex } from '@lockstep/replica';
 import { encodeReleaseWaiter } from '@lockstep/state-machine';
 import { ABSENT_KEYS_MAX, encodeWatchAbsent } from '../state/absent-watch.ts';
 import type { WatchedKey } from '../state/watched-key.ts';
@@ -70,7 +69,7 @@ export function catchUp(
 ): void {
   const failed = () => done();
   if (replica.state.featureLevel < SINCE.redisAbsentWatch || absent.length > ABSENT_KEYS_MAX) {
-    readIndex(replica, { reached: () => done([]), failed });
+    replica.readIndex({ reached: () => done([]), failed });
     return;
   }
   const sequence = flow.submit(encodeWatchAbsent(absent, tenant && principal), {

@@ -1,5 +1,4 @@
 import { ANONYMOUS, type ByteString, type Principal } from '@lockstep/model';
-import { readIndex } from '@lockstep/replica';
 import { isTenantPrincipal, type LoginAttempt, looksLikeSecret, tenantOf } from '@lockstep/tenants';
 import type { Permissions } from '../acl/access.ts';
 import { READ } from '../acl/key-specs.ts';
@@ -77,7 +76,7 @@ export class Authentication {
   /** Calls back when a refused login may be tried again: this member may lack a new credential. */
   beforeRetry(waiter: { reached(): void; failed(): void }): void {
     const { gate, replica } = this.#server;
-    if (this.#refused === undefined) readIndex(replica, waiter);
+    if (this.#refused === undefined) replica.readIndex(waiter);
     else gate.logIn(this.#refused, () => waiter.reached());
     this.#refused = undefined;
   }

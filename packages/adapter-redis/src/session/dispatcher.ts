@@ -8,7 +8,6 @@ import {
   SINCE,
   WORK,
 } from '@lockstep/model';
-import { readIndex } from '@lockstep/replica';
 import type { CommandOutcome } from '@lockstep/state-machine';
 import { MEMBER } from '../acl/user-table.ts';
 import type { OpenTransaction, SessionCommand } from '../local/client-session.ts';
@@ -632,6 +631,6 @@ export class Dispatcher implements CallOwner, ReadQueueOwner, WaitOwner {
     const batch = this.#gathered;
     if (batch === undefined) return;
     this.#gathered = undefined;
-    readIndex(this.#session.server.replica, batch);
+    this.#session.server.replica.readIndex(batch);
   }
 }

@@ -25,10 +25,10 @@ export class Outage {
   beat(): void {
     const { replica, tracking } = this.#server;
     const isLost = failsHealthChecks(this.#server, 'standalone');
-    const isCutOff = isLost && replica.joined !== false;
+    const isCutOff = isLost && replica.joined;
     const isNew = isCutOff && !this.#wasCutOff;
     this.#wasCutOff = isLost;
-    const stalledMs = replica.stalledMs ?? replica.status().stalledMs;
+    const { stalledMs } = replica;
     this.#beats = replica.inContact && !stalledMs ? 0 : this.#beats + 1;
     const isStalled = this.#beats > 2 || isCutOff;
     if (isNew) {

@@ -1,4 +1,3 @@
-import { readIndex } from '@lockstep/replica';
 import { encodeReleaseWaiter } from '@lockstep/state-machine';
 import type { ClientSession, SessionCommand } from '../local/client-session.ts';
 import { maySee } from '../local/session-options.ts';
@@ -44,10 +43,10 @@ export class Preconditions {
   /** A new member's empty state has no users and an old feature level: it cannot judge requests. */
   awaitsJoining(request: Request): boolean {
     const { replica } = this.#core.context;
-    if (replica.joined !== false || this.#hasWaited) return false;
+    if (replica.joined || this.#hasWaited) return false;
     if (PROBES.test(request.argument(0))) return false;
     this.isWaiting = true;
-    readIndex(replica, {
+    replica.readIndex({
       reached: () => this.#afterWaiting(),
       failed: (failure) => {
         const reply = replyOf(failure);

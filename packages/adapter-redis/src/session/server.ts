@@ -6,7 +6,6 @@ import {
   type Clock,
   every,
   type Incarnation,
-  LATE_MS,
   type MemberId,
   noteProgress,
   type Random,
@@ -14,15 +13,14 @@ import {
   type Sequence,
   type Timer,
 } from '@lockstep/model';
-import {
-  type ClientCounts,
-  type Clients,
-  clientsOf,
-  type EventSink,
-  type LockJournal,
-  type Replica,
-  type RequestMeter,
-  type UnqueuedWaiter,
+import type {
+  ClientCounts,
+  Clients,
+  EventSink,
+  LockJournal,
+  Replica,
+  RequestMeter,
+  UnqueuedWaiter,
 } from '@lockstep/replica';
 import type { AppliedTransaction, StateEvent } from '@lockstep/state-machine';
 import { gateOf, tenantsOf } from '@lockstep/tenants';
@@ -143,7 +141,7 @@ export class RedisServer implements EventSink {
     const { replica, clock, random, password, port, sentinelName = 'mymaster' } = options;
     this.scheduler = options.scheduler;
     this.#incarnation = replica.incarnation;
-    this.clients = clientsOf(replica, options);
+    this.clients = replica.clients;
     this.waits = new WaitTable(replica);
     this.audits = new AuditQueue(options.audit, options.scheduler);
     this.backlogs = new Backlogs(clock);
@@ -433,21 +431,6 @@ export class RedisServer implements EventSink {
       if (session.isAuthor) session.end();
       else session.destroy();
     }
-  }
-
-  /** @deprecated The replica dates requests by itself. */
-  get stalls(): {
-    mayBeStale(readMs: number): boolean;
-    afterBacklog(done: () => void): void;
-    close(): void;
-  } {
-    const { replica, clock } = this.context;
-    const { arrivals }: ConstructorParameters<typeof Clients>[0] = replica;
-    return {
-      mayBeStale: (readMs) => readMs - (arrivals?.now().earliestMs ?? readMs) > LATE_MS,
-      afterBacklog: (done) => void clock.setTimer(5, () => clock.setTimer(5, done)),
-      close: () => {},
-    };
   }
 
   /** A snapshot was installed: messages were missed, and waits may have ended unnoticed. */

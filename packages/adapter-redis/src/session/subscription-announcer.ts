@@ -1,7 +1,6 @@
 import type { ByteString, Incarnation, Scheduler } from '@lockstep/model';
 import { SINCE } from '@lockstep/model';
 import type { ReadIndexWaiter } from '@lockstep/replica';
-import { readIndex } from '@lockstep/replica';
 import { describeClient } from '../commands/client.ts';
 import type { ServerContext } from '../local/client-session.ts';
 import {
@@ -83,8 +82,8 @@ export class SubscriptionAnnouncer {
 
   /** Calls back once this member sees every subscription that was confirmed anywhere. */
   whenCurrent(waiter: ReadIndexWaiter): void {
-    if (this.usesLog) readIndex(this.#server.replica, waiter);
-    else this.#gossip.whenArrived(() => readIndex(this.#server.replica, waiter));
+    if (this.usesLog) this.#server.replica.readIndex(waiter);
+    else this.#gossip.whenArrived(() => this.#server.replica.readIndex(waiter));
   }
 
   /** Called several times a second. */

@@ -1,6 +1,6 @@
 // A tenant's KEYS in a database that is too large to read at once, perhaps through others' keys.
 import type { ByteString, Sliced } from '@lockstep/model';
-import { type Flow, readIndex } from '@lockstep/replica';
+import type { Flow } from '@lockstep/replica';
 import { KEYS_MAX, plainKeysMax } from '../commands/keys.ts';
 import type { ClientSession } from '../local/client-session.ts';
 import { keyspaceOf } from '../state/keyspaces.ts';
@@ -21,7 +21,7 @@ export function listKeysInSlices(
   pattern: ByteString,
   answer: (reply: Reply) => void,
 ): void {
-  readIndex(session.server.replica, {
+  session.server.replica.readIndex({
     reached: () => session.flow.slice(slicedKeys(session, pattern), answer),
     failed: (failure) => {
       const reply = replyOf(failure);

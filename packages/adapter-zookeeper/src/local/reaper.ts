@@ -1,5 +1,5 @@
 import type { ByteString, Clock, ClusterTimeMs, Timer } from '@lockstep/model';
-import { type Replica, readIndex } from '@lockstep/replica';
+import type { Replica } from '@lockstep/replica';
 import { reapCommand } from '../procedures/changes.ts';
 import { childrenIndex, findNode, NodeMode } from '../state/tree.ts';
 
@@ -37,7 +37,7 @@ export class Reaper {
       if (this.#replica.status().role !== 'leader' || this.#paths !== undefined) return;
       // The state's time may be old, so get the current cluster time from a read index.
       const reached = ({ clusterMs }: { clusterMs: ClusterTimeMs }) => this.#round(clusterMs);
-      readIndex(this.#replica, { reached, failed: () => undefined });
+      this.#replica.readIndex({ reached, failed: () => undefined });
     });
   }
 

@@ -1,5 +1,4 @@
 import { countWork, runWhole, type Sliced, WORK } from '@lockstep/model';
-import { readIndex } from '@lockstep/replica';
 import { needsOf, type Request } from '../requests/codec.ts';
 import { commandOf } from '../requests/commands.ts';
 import { estimateWrite, readCostOf, writeKindOf } from '../requests/costs.ts';
@@ -111,13 +110,13 @@ export class Dispatcher {
     const { linearizableReads } = session.server.settings;
     const needs = session.readOnly ? undefined : needsOf(request, linearizableReads);
     const pending = new Pending(session, head, request, needs);
-    if (needs === undefined && request.kind !== 'ping') session.server.settings.replica.attend?.();
+    if (needs === undefined && request.kind !== 'ping') session.server.settings.replica.attend();
     if (needs !== 'log') pending.readCost = readCostOf(session.server.state, request, head.bytes);
     if (needs === undefined && session.queue.isEmpty && pending.readCost <= 1) {
       this.#answer(pending, head.arrivedMs);
       return;
     }
-    if (this.#isDeferred && !session.queue.isEmpty) session.server.settings.replica.hurry?.();
+    if (this.#isDeferred && !session.queue.isEmpty) session.server.settings.replica.hurry();
     // Data in a change is a view on the frame, so it is encoded at once.
     if (needs === 'log') {
       const { command, credentials, access } = session;
@@ -138,7 +137,7 @@ export class Dispatcher {
     if (command === undefined) {
       session.queue.markStarted(pending);
       if (request.kind === 'reconfig') reconfigure(session, request, pending);
-      else readIndex(replica, pending);
+      else replica.readIndex(pending);
       return;
     }
     const estimate = estimateWrite(replica.state, request, session.lease);

@@ -5,7 +5,6 @@ import {
   changeMembership,
   type MembershipChange,
   newEtcdId,
-  readIndex,
 } from '@lockstep/replica';
 import { isSuperDigest } from '../local/authentication.ts';
 import type { ReconfigRequest } from '../requests/codec.ts';
@@ -47,7 +46,7 @@ export function reconfigure(session: Caller, request: ReconfigRequest, pending: 
     return;
   }
   const start = (): void =>
-    readIndex(replica, {
+    replica.readIndex({
       reached: () => {
         const changes = changesOf(session, request);
         if (typeof changes === 'number') end(changes);

@@ -93,7 +93,7 @@ export class Renewer implements RenewalWaiter {
   /** A reply is withheld. Only pings can wait for the next batch of renewals. */
   demand(isUrgent: boolean): void {
     this.touch();
-    if (isUrgent) this.#renewals.replica.hurryRenewals?.();
+    if (isUrgent) this.#renewals.replica.hurryRenewals();
   }
 
   /** Call it when the scheduler holds the connection back. Its pings may then stay unread. */

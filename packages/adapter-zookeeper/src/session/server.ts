@@ -14,14 +14,7 @@ import {
   type Sliced,
   type Timer,
 } from '@lockstep/model';
-import {
-  type Clients,
-  clientsOf,
-  type EventSink,
-  hasJoined,
-  type QuorumLoss,
-  quorumLossOf,
-} from '@lockstep/replica';
+import type { Clients, EventSink, QuorumLoss } from '@lockstep/replica';
 import type { AppliedTransaction, StateView } from '@lockstep/state-machine';
 import { gateOf, type TenantGate } from '@lockstep/tenants';
 import { Availability } from '../local/availability.ts';
@@ -111,8 +104,8 @@ export class Server implements EventSink {
     this.settings = settings;
     const { replica, clock, tickMs } = settings;
     this.startedMs = clock.monotonicMs();
-    this.clients = clientsOf(replica, settings);
-    this.quorumLoss = quorumLossOf(replica, clock);
+    this.clients = replica.clients;
+    this.quorumLoss = replica.quorumLoss;
     this.gate = gateOf(replica, clock);
     this.gate.shares.limitConnections(this.settings.connectionsMax || Infinity, ZOOKEEPER_PROTOCOL);
     this.tenantAclSchemes = new Set([...settings.aclSchemes, 'sasl']);
@@ -269,7 +262,7 @@ export class Server implements EventSink {
       return;
     }
     const { clock, electionTimeoutMs, replica } = this.settings;
-    replica.attend?.();
+    replica.attend();
     const timer = clock.setTimer(electionTimeoutMs, () => session.close());
     this.#catchingUp.set(session, { zxid, timer, reached });
   }
@@ -277,13 +270,13 @@ export class Server implements EventSink {
   /** The member has joined the cluster and is in contact with a majority. */
   get inService(): boolean {
     const { replica } = this.settings;
-    return replica.inContact && hasJoined(replica);
+    return replica.inContact && replica.joined;
   }
 
   /** The member has lost the majority, but serves clients that allow read-only mode. */
   get isReadOnly(): boolean {
     const { readOnlyMode, replica, tickMs } = this.settings;
-    if (!readOnlyMode || !hasJoined(replica)) return false;
+    if (!readOnlyMode || !replica.joined) return false;
     return this.quorumLoss.ms >= Math.max(READ_ONLY_DELAY_MS_MIN, tickMs);
   }
 

@@ -72,7 +72,7 @@ export class TenantChanges {
     this.#options = options;
     this.#replica = options.replica;
     const ownUsers = async (database: number): Promise<string[]> => {
-      const clients = [...(options.replica.clients?.all() ?? [])];
+      const clients = [...options.replica.clients.all()];
       const there = clients.filter(({ connection }) => connection.database?.() === database);
       return [...new Set(there.flatMap(({ tenant }) => tenant ?? []))];
     };

@@ -20,7 +20,7 @@ export function tenantRoutes(options: TenantRouteOptions): ApiRoute[] {
     const clients =
       tenant === null
         ? gate.anonymousClients()
-        : [...(replica.clients?.all() ?? [])].filter((one) => one.tenant === tenant);
+        : [...replica.clients.all()].filter((one) => one.tenant === tenant);
     return groupClients(memberName(replica.state, replica.member), clients);
   }
 

@@ -8,7 +8,7 @@ type SecretUse = NonNullable<TenantDetail['secretUse']>[number];
 /** What this member knows of the secrets with these ids. */
 export function ownSecretUse(replica: Replica, clock: Clock, ids: readonly number[]): SecretUse[] {
   const { secretUse } = gateOf(replica, clock);
-  const clients = [...(replica.clients?.all() ?? [])];
+  const clients = [...replica.clients.all()];
   return ids.map((id) => {
     const connections = clients.filter(({ secretId }) => secretId === id).length;
     const lastUsedAt = connections > 0 ? clock.wallMs() : (secretUse.leftAt(id) ?? null);

@@ -7,7 +7,7 @@ import {
   onceTrustIsKnown,
 } from '@lockstep/listener';
 import type { Clock, Principal } from '@lockstep/model';
-import { type Replica, readIndex } from '@lockstep/replica';
+import type { Replica } from '@lockstep/replica';
 import { gateOf, type TenantGate, tenantOf } from '@lockstep/tenants';
 import { bearerOf } from '../admin-token.ts';
 import { clientOf } from '../clients/admin-client.ts';
@@ -63,7 +63,7 @@ export class TenantCallers {
   /** A member that has not joined knows neither the tenants nor whether a login is required. */
   #onceInformed(request: IncomingMessage, done: Done, reached: () => void): void {
     const wait = (): void =>
-      readIndex(this.#replica, {
+      this.#replica.readIndex({
         reached,
         failed: ({ message, hint }) => done([503, { error: message, hint }]),
       });
@@ -71,7 +71,7 @@ export class TenantCallers {
     const path = url.split('?')[0]!;
     // `/api/cluster` must answer without a quorum, and has no clients' data yet.
     const isHarmless = path === '/api/cluster' || !isSensitive(request, path);
-    if (this.#replica.joined !== false || isHarmless || isAdministratorSocket(socket)) reached();
+    if (this.#replica.joined || isHarmless || isAdministratorSocket(socket)) reached();
     else if (certificateNameOf(socket) !== undefined) wait();
     else if (!isTrustedUnnamed(request)) reached();
     else void isOwnUser(socket).then((isOwn) => (isOwn ? reached() : wait()));

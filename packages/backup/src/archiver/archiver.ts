@@ -1,7 +1,6 @@
 // Runs on every member. See docs/decisions/0019-continuous-backup.md.
 import { setTimeout as delay } from 'node:timers/promises';
 import type { Timer } from '@lockstep/model';
-import { hasJoined } from '@lockstep/replica';
 import {
   type ArchiverOptions,
   type ArchiverStatus,
@@ -70,7 +69,7 @@ export class Archiver {
     if (this.#hasRepairLasted) this.#writer.repaired.pauseMs = 0;
     const isStarting = clock.monotonicMs() - state.startedMs < START_MS;
     if (isStarting && replica.state.members().length > 1) return;
-    if (!hasJoined(replica) || !replica.serving || state.directory === '') return;
+    if (!replica.joined || !replica.serving || state.directory === '') return;
     if (!state.uploads || state.lacksKey) {
       for (const job of [snapshot, reading, sweep, retention]) job.failure = undefined;
       if (log.isReady) void log.start((run) => this.#writer.probe(run));

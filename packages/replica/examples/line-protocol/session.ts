@@ -1,6 +1,6 @@
 import type { Socket } from 'node:net';
 import type { LockstepError } from '@lockstep/model';
-import { NOT_TIMED, type Replica, type RequestMeter, readIndex } from '@lockstep/replica';
+import { NOT_TIMED, type Replica, type RequestMeter } from '@lockstep/replica';
 import { acquireCommand, LOCKS, releaseCommand } from './procedures.ts';
 
 const LINE_BYTES_MAX = 4096;
@@ -75,7 +75,7 @@ export class Session {
 
   /** After the read index, this member has applied every write that was confirmed before. */
   #readHolder(name: string): void {
-    readIndex(this.#replica, {
+    this.#replica.readIndex({
       reached: () => {
         const held = this.#replica.state.get(LOCKS, name);
         this.#reply(held === undefined ? 'FREE' : `HELD ${held.value} ${held.token}`);

@@ -42,7 +42,7 @@ export interface ClientHost {
   submit(command: Uint8Array, submitted: Submitted, deferred: boolean | undefined): Sequence;
   cleanUp(command: Uint8Array): void;
   /** Deferred commands must not keep their room while a flow waits for it. */
-  flushDeferred?(): void;
+  flushDeferred(): void;
   /** How long the command that is being applied has taken. */
   applyMs(): number;
   /** That command has been applied, and its reply is queued. */
@@ -73,8 +73,6 @@ export class Client {
   group: Group;
   /** The peak cost of its recent requests. */
   recentMs = NEW_SCRIPT_MS;
-  /** @deprecated It is always 0. */
-  streak = 0;
   readonly #host: ClientHost;
   readonly #flows = new Set<Flow>();
   #tenant: string | undefined;
@@ -142,16 +140,6 @@ export class Client {
   /** Called by `Flow`. */
   flowThrottled(nowMs: number): void {
     if (this.#throttledFlows++ === 0) this.#throttledSinceMs = nowMs;
-  }
-
-  /** @deprecated Use `flowThrottled`. */
-  held(nowMs: number): void {
-    this.flowThrottled(nowMs);
-  }
-
-  /** @deprecated Use `flowResumed`. */
-  released(nowMs: number): void {
-    this.flowResumed(nowMs);
   }
 
   /** Called by `Flow`. */

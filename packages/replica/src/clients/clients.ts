@@ -26,8 +26,8 @@ export class Clients {
       arrivals: replica.arrivals,
       submit: (command, waiter, deferred): Sequence =>
         replica.submit(this.addAuthor?.(command, waiter.flow.client) ?? command, waiter, deferred),
-      cleanUp: (command) => (replica.cleanUp ?? replica.submit).call(replica, command),
-      flushDeferred: () => replica.hurry?.(),
+      cleanUp: (command) => replica.cleanUp(command),
+      flushDeferred: () => replica.hurry(),
       applyMs: () => replica.applying?.ms() ?? 0,
       answered: (sequence) => this.#answered(sequence),
       regroup: (client) => this.#regroup(client),
@@ -120,9 +120,3 @@ export class Clients {
     if (key !== undefined && --this.#groups.get(key)!.clients === 0) this.#groups.delete(key);
   }
 }
-
-/** The member's `Clients`. Call it once for a server: a replica that has none gets a new one. */
-export const clientsOf = (
-  replica: Submitter & { readonly clients?: Clients | undefined },
-  ports: SchedulerPorts,
-): Clients => replica.clients ?? new Clients(replica, ports);

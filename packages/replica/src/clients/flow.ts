@@ -136,11 +136,8 @@ export class Flow {
     return this.#tasks.length - this.#next;
   }
 
-  /**
-   * Runs the task after the flow's earlier ones: before this returns, unless it has to wait. The
-   * second argument has no effect.
-   */
-  run(task: Task, _mayRenew?: boolean): void {
+  /** Runs the task after the flow's earlier ones: before this returns, unless it has to wait. */
+  run(task: Task): void {
     if (this.#isClosed) return;
     countWork(WORK.event);
     const sinceMs = this.#scheduler.clock.monotonicMs();
@@ -327,9 +324,6 @@ export class Flow {
     this.resume();
   }
 
-  /** @deprecated It has no effect. */
-  changeLane(): void {}
-
   /** Called by `Submitted`, before its waiter. */
   settled(submitted: Submitted): void {
     invariant(this.#inFlight > 0, 'a command is answered twice');
@@ -427,7 +421,7 @@ export class Flow {
   #wait({ resource, demand }: Awaited, nowMs: number): void {
     if (resource === 'log') {
       probe('flow waits for room in the log');
-      this.#host.flushDeferred?.();
+      this.#host.flushDeferred();
     } else if (resource === 'loop') probe('flow waits for the event loop');
     this.#followers = undefined;
     this.#state = 'throttled';

@@ -55,9 +55,4 @@ export class InputArrivals {
     while (chunks.length > 1 && chunks[1]!.start < this.#bytes - bytes) chunks.shift();
     return chunks[0]?.arrival ?? this.#arrivals?.now();
   }
-
-  /** @deprecated The replica dates a command by its caller's `arrival`. */
-  counted(read: Arrival | undefined, nowMs: number): Arrival | undefined {
-    return this.#arrivals?.counted(read, nowMs);
-  }
 }

@@ -8,10 +8,10 @@ export interface Submitter {
   readonly applying?: Applying | undefined;
   readonly arrivals?: Arrivals | undefined;
   /** See `Flow.cleanUp`. */
-  cleanUp?(command: Uint8Array): void;
+  cleanUp(command: Uint8Array): void;
   submit(command: Uint8Array, waiter?: CommandWaiter, deferred?: boolean): Sequence;
   /** Sends the deferred commands now. */
-  hurry?(): void;
+  hurry(): void;
 }
 
 /** The transaction that is being applied, as the scheduler sees it. */
@@ -22,13 +22,6 @@ export interface Applying {
   waiterOf(sequence: Sequence): CommandWaiter | undefined;
   /** Lets the event loop run before the next transaction. */
   endSlice?(): void;
-  /** @deprecated No replica provides it. The scheduler rests after long commands. */
-  lastLong?(): LongTransaction | undefined;
-}
-
-export interface LongTransaction {
-  readonly endedMs: number;
-  readonly tookMs: number;
 }
 
 /** The client that waits for a command. See docs/internals/late-requests.md. */
@@ -43,8 +36,6 @@ export interface Caller {
   readonly timesOutSilently?: boolean | undefined;
   /** It can get no lock, permit or job, so feature level 6 need not withdraw it. */
   readonly takesNothing?: boolean | undefined;
-  /** @deprecated It has no effect. */
-  readonly countsWait?: boolean | undefined;
   /** Shared by commands that are submitted in the order in which their client has sent them. */
   readonly connection?: object | undefined;
   /** When its `connection` last sent a request. If set, that one's commands time out together. */

@@ -3,7 +3,7 @@
 // log that prevents a rollback.
 import { LockstepError, type MemberId, probe } from '@lockstep/model';
 import { encodeRaiseFeatureLevel, hasStarted } from '@lockstep/state-machine';
-import { type FinalizeResult, type LevelObstacle, type Replica, readIndex } from '../contract.ts';
+import type { FinalizeResult, LevelObstacle, Replica } from '../contract.ts';
 import { memberName } from '../membership/member-names.ts';
 import type { Absence } from './roll-call.ts';
 
@@ -66,5 +66,5 @@ export function finalizeLevel(
     );
   }
 
-  readIndex(replica, { reached: begin, failed });
+  replica.readIndex({ reached: begin, failed });
 }

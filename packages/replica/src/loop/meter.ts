@@ -1,6 +1,6 @@
 import { entryStamps, type Index, type MemberId, NO_MEMBER, Queue } from '@lockstep/model';
 import type { AppendTask, Ready } from '@lockstep/raft';
-import { type Replica, type ReplicaObserver, readIndex } from '../contract.ts';
+import type { Replica, ReplicaObserver } from '../contract.ts';
 import type { Consensus, Data, Host, Peers } from '../host.ts';
 
 /** Interval for checking followers, and the tick delay that counts as a pause. */
@@ -129,7 +129,7 @@ export class Meter {
     const following = this.#following;
     if (following === undefined || following.asked) return;
     following.asked = true;
-    readIndex(this.#replica, {
+    this.#replica.readIndex({
       reached: () => {
         if (this.#following !== following) return;
         const { nowMs, configuration, settings } = this.#host;

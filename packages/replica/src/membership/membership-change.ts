@@ -10,7 +10,7 @@ import {
   removeRefusal,
   updateRefusal,
 } from '@lockstep/state-machine';
-import { type Replica, type ReplicaStatus, readIndex } from '../contract.ts';
+import type { Replica, ReplicaStatus } from '../contract.ts';
 import { isMember, isVoter } from './next-configuration.ts';
 
 /** A random member id for etcd clients. Never 0, which they read as "none". */
@@ -68,7 +68,7 @@ export function changeMembership(
   done: (result: MembershipResult) => void,
 ): void {
   const failed = (error: LockstepError): void => done({ kind: 'failed', error });
-  readIndex(replica, {
+  replica.readIndex({
     reached: () => {
       const change = atLevel(asked, replica.state.featureLevel);
       const reason = refusalOf(replica, change);

@@ -29,12 +29,3 @@ export class QuorumTimer implements QuorumLoss {
     return this.#lastMs;
   }
 }
-
-/** Call it once for a server: a replica that does not time its losses is watched from then on. */
-export function quorumLossOf(replica: Replica, clock: Clock): QuorumLoss {
-  if (replica.quorumLoss !== undefined) return replica.quorumLoss;
-  const timer = new QuorumTimer(replica, clock);
-  timer.update();
-  replica.subscribe({ idle: true, transaction() {}, skipped() {}, changed: () => timer.update() });
-  return timer;
-}

@@ -27,10 +27,11 @@ import {
 import type { CheckpointViewDone } from '../checkpoint/checkpoint-views.ts';
 import type { HistoryDone } from '../checkpoint/history-reader.ts';
 import { Clients } from '../clients/clients.ts';
+import type { Applying } from '../clients/submitter.ts';
 import type {
-  Applying,
   CommandWaiter,
   EventSink,
+  FinalizeResult,
   ReadIndexWaiter,
   RenewalWaiter,
   Replica,
@@ -38,6 +39,7 @@ import type {
 } from '../contract.ts';
 import { NO_TICKET } from '../membership/member-lease.ts';
 import { wantedConfiguration } from '../membership/next-configuration.ts';
+import { QuorumTimer } from '../membership/quorum-loss.ts';
 import { PendingCommands } from '../requests/pending-commands.ts';
 import { Subscribers } from '../requests/subscribers.ts';
 import { LocalCheckpoint, readLocalHistory } from './local-checkpoint.ts';
@@ -104,7 +106,11 @@ class LocalMember implements LocalReplica, ApplySink {
     waiterOf: (sequence) => this.#pending.get(sequence)?.waiter,
   };
   readonly gossiped = new Map<string, Uint8Array>();
+  readonly quorumLoss: QuorumTimer;
+  readonly stalledMs = 0;
+  readonly diskFull = false;
   inContact = true;
+  joined = true;
   serving = true;
 
   readonly #options: LocalReplicaOptions;
@@ -128,6 +134,7 @@ class LocalMember implements LocalReplica, ApplySink {
     this.member = options.member ?? 1;
     this.state = options.stateMachine;
     this.clients = new Clients(this, options, options.isFair);
+    this.quorumLoss = new QuorumTimer(this, options.clock);
     const record = this.state.members().find(({ id }) => id === this.member);
     this.incarnation = options.incarnation ?? (record?.incarnation ?? 0) + 1;
     this.#startMs = options.clock.monotonicMs();
@@ -146,7 +153,20 @@ class LocalMember implements LocalReplica, ApplySink {
     return sequence;
   }
 
-  barrier(waiter: ReadIndexWaiter): void {
+  cleanUp(command: Uint8Array): void {
+    this.submit(command);
+  }
+
+  // Nothing is deferred here, and no leader sends batches.
+  hurry(): void {}
+  hurryRenewals(): void {}
+  attend(): void {}
+
+  finalizeLevel(done: (result: FinalizeResult) => void): void {
+    this.#options.scheduler.post(() => done({ kind: 'unchanged', level: this.state.featureLevel }));
+  }
+
+  readIndex(waiter: ReadIndexWaiter): void {
     if (this.#closed) {
       this.#options.scheduler.post(() => waiter.failed(new LockstepError('STOPPING')));
       return;
@@ -237,12 +257,13 @@ class LocalMember implements LocalReplica, ApplySink {
 
   setContact(inContact: boolean): void {
     this.inContact = inContact;
+    this.quorumLoss.update();
     this.#subscribers.changed();
     if (inContact) this.#wake();
   }
 
   setServing(serving: boolean): void {
-    this.serving = serving;
+    this.serving = this.joined = serving;
     this.#subscribers.changed();
   }
 

@@ -1,5 +1,5 @@
 import type { ByteString, Clock, Principal } from '@lockstep/model';
-import { backgroundSink, type Client, type Replica, readIndex } from '@lockstep/replica';
+import { backgroundSink, type Client, type Replica } from '@lockstep/replica';
 import { FIRST_TENANT_PRINCIPAL, type NameSpace } from '@lockstep/state-machine';
 import { type TenantDirectory, tenantsOf } from '../state/directory.ts';
 import type { Tenant } from '../state/tenant.ts';
@@ -44,11 +44,11 @@ export class TenantGate {
     this.#clock = clock;
     this.shares = new Shares(replica, clock, this);
     this.secretUse = new SecretUse(clock);
-    replica.clients?.observeEnds((client) => this.secretUse.note(client, undefined));
+    replica.clients.observeEnds((client) => this.secretUse.note(client, undefined));
     this.#guesses = new WrongGuesses(clock);
     this.#seenVersion = this.#directory.version;
     this.#requiredLogin = this.requiresLogin;
-    replica.clients?.observeEnds((client) => this.#connections.remove(client));
+    replica.clients.observeEnds((client) => this.#connections.remove(client));
     replica.subscribe(
       backgroundSink({
         transaction: () => {
@@ -112,7 +112,7 @@ export class TenantGate {
     };
     // Another member may have handed out the secret before this one has applied it.
     if (!isWellFormed(secret) || this.principalOf(secret) !== undefined) decide();
-    else readIndex(this.#replica, { reached: decide, failed: decide });
+    else this.#replica.readIndex({ reached: decide, failed: decide });
   }
 
   /** The certificate must have been verified. */
@@ -171,7 +171,7 @@ export class TenantGate {
 
   /** The connections that `auth enable` closes. The admin port has rules of its own. */
   anonymousClients(): Client[] {
-    return [...(this.#replica.clients?.all() ?? [])].filter(
+    return [...this.#replica.clients.all()].filter(
       (client) =>
         client.tenant === undefined &&
         client.connection.protocol !== 'admin' &&

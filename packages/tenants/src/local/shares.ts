@@ -55,7 +55,7 @@ export class Shares {
     this.#clock = clock;
     this.#gate = gate;
     this.subscriptions = new SubscriptionSpace(replica);
-    replica.clients?.observeEnds((client) => this.unseat(client));
+    replica.clients.observeEnds((client) => this.unseat(client));
   }
 
   /** Declares a limit on the connections of one protocol, or of all. Call it before any arrive. */
@@ -96,7 +96,7 @@ export class Shares {
   /** For a full port: closes the oldest connection that must still log in. False if none does. */
   makeRoom(protocol: string = ALL_PORTS): boolean {
     if (tenantsOf(this.#replica.state).size === 0) return false;
-    for (const client of this.#replica.clients?.all() ?? []) {
+    for (const client of this.#replica.clients.all()) {
       const { connection } = client;
       const isThere =
         protocol === ALL_PORTS ? connection.port !== undefined : connection.protocol === protocol;
@@ -128,7 +128,7 @@ export class Shares {
     const holders = new Map<string | undefined, Holder>();
     const anonymous: Client[] = [];
     const { requiresLogin } = this.#gate;
-    for (const client of this.#replica.clients?.all() ?? []) {
+    for (const client of this.#replica.clients.all()) {
       let name = client.tenant;
       if (name === undefined) {
         if (!this.#isAnonymous(client)) continue;
@@ -156,7 +156,7 @@ export class Shares {
     const tenant = tenantsOf(this.#replica.state).byId(subscriptions.overdrawn() ?? 0);
     if (tenant === undefined) return;
     this.refuse(tenant, 'subscriptions');
-    const clients = [...(this.#replica.clients?.all() ?? [])]
+    const clients = [...this.#replica.clients.all()]
       .filter((one) => one.tenant === tenant.name && one.connection.protocol === 'redis')
       .sort((a, b) => b.watches - a.watches);
     // A closed connection gives its subscriptions back in steps.

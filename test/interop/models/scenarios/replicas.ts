@@ -2,7 +2,6 @@
 // damage. The safety properties are checked after every step.
 import assert from 'node:assert/strict';
 import { decodeFrame, encodeFrame, type PeerMessage } from '@lockstep/transport';
-import { readIndex } from '../../../../packages/replica/src/index.ts';
 import { type TestMember, World } from '../../../../packages/replica/test/test-world.ts';
 import { check } from './scenario.ts';
 
@@ -84,7 +83,7 @@ export class Replicas {
     const reached = (): void => {
       isFresh = expected.every((text) => member.has(text));
     };
-    readIndex(member.replica, { reached, failed: () => {} });
+    member.replica.readIndex({ reached, failed: () => {} });
     this.#run();
     check('freshRead', isFresh);
   }

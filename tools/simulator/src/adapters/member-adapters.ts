@@ -10,7 +10,7 @@ import {
 import { RedisServer } from '@lockstep/adapter-redis';
 import { resolveSettings, ZookeeperServer } from '@lockstep/adapter-zookeeper';
 import type { Clock, Random, Scheduler } from '@lockstep/model';
-import { type Clients, clientsOf, type Replica } from '@lockstep/replica';
+import type { Clients, Replica } from '@lockstep/replica';
 import { schedulerOf } from '../clock.ts';
 import type { SimNode } from '../node.ts';
 import type { Stream } from '../seed.ts';
@@ -75,7 +75,7 @@ export class MemberAdapters {
     this.#zookeeper = new ZookeeperServer(resolveSettings(options, ports.scheduler, 2181));
     const etcd = { ...DEFAULT_SETTINGS, electionTimeoutMs: electionMs };
     this.#etcd = etcdEndpoint(replica, ports, { ...etcd, watchProgressIntervalMs: 500 });
-    this.#clients = clientsOf(replica, ports);
+    this.#clients = replica.clients;
     this.#consul = new ConsulApi({ replica, ...ports, datacenter: 'dc1', sessionTtlMinMs: 100 });
     node.onEnd(() => this.#lost());
   }

@@ -29,7 +29,7 @@ function checkHealth({ world, oracle }: Stage, node: SimNode): Task {
   const replica = node.replica!;
   const fail = (what: string): void => world.fail('ServedInContact', `member ${node.id} ${what}`);
   return first((resume) => {
-    replica.barrier({
+    replica.readIndex({
       reached: () => {
         oracle.count('health checks');
         if (!replica.inContact) fail('answers a read, and has no contact');

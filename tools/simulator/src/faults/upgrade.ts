@@ -166,7 +166,7 @@ export class Upgrade {
     const attempt = { older: new Set(nodes.filter(({ software }) => isOlder(software))) };
     this.#attempts.add(attempt);
     world.trace(() => `n${node.id} is asked to finalize`);
-    replica?.finalizeLevel?.((result) => {
+    replica?.finalizeLevel((result) => {
       if (!life.alive) return;
       world.trace(() => `n${node.id} ends the finalize: ${JSON.stringify(result)}`);
       const reason = result.kind === 'refused' ? ` (${result.obstacles[0]?.reason})` : '';

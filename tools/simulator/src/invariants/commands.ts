@@ -149,7 +149,7 @@ export class Commands {
       return true;
     };
     this.#openReads.set(settle, node);
-    replica.barrier({
+    replica.readIndex({
       reached: (times) => {
         if (!settle()) return;
         this.readIndexes += 1;

@@ -1,6 +1,5 @@
 import type { Incarnation, LeaseHandle, MemberId, Sequence } from '@lockstep/model';
 import type {
-  Applying,
   Clients,
   CommandWaiter,
   EventSink,
@@ -40,10 +39,10 @@ export class WatchedReplica implements Replica {
   get state(): StateView {
     return this.#replica.state;
   }
-  get clients(): Clients | undefined {
+  get clients(): Clients {
     return this.#replica.clients;
   }
-  get applying(): Applying | undefined {
+  get applying(): Replica['applying'] {
     return this.#replica.applying;
   }
   get inContact(): boolean {
@@ -55,23 +54,32 @@ export class WatchedReplica implements Replica {
   get serving(): boolean {
     return this.#replica.serving;
   }
-  get joined(): boolean | undefined {
-    return this.#watch.reportsJoining ? this.#replica.joined : undefined;
+  get joined(): boolean {
+    return this.#watch.reportsJoining ? this.#replica.joined : this.#replica.serving;
+  }
+  get stalledMs(): number {
+    return this.#replica.stalledMs;
+  }
+  get diskFull(): boolean {
+    return this.#replica.diskFull;
+  }
+  finalizeLevel(...[done]: Parameters<Replica['finalizeLevel']>): void {
+    this.#replica.finalizeLevel(done);
   }
   submit(command: Uint8Array, waiter?: CommandWaiter, deferred = false): Sequence {
     if (waiter === undefined) return this.#replica.submit(command);
     return this.#watch.submit(command, waiter, deferred);
   }
   hurry(): void {
-    this.#replica.hurry?.();
+    this.#replica.hurry();
   }
   hurryRenewals(): void {
-    this.#replica.hurryRenewals?.();
+    this.#replica.hurryRenewals();
   }
   attend(): void {
-    if (!this.#watch.isAlwaysIdle) this.#replica.attend?.();
+    if (!this.#watch.isAlwaysIdle) this.#replica.attend();
   }
-  barrier(waiter: ReadIndexWaiter): void {
+  readIndex(waiter: ReadIndexWaiter): void {
     this.#watch.readIndex(waiter);
   }
   renew(lease: LeaseHandle, waiter: RenewalWaiter): void {

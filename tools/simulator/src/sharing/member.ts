@@ -78,6 +78,8 @@ export class Member {
     const replica = {
       member: 1,
       applying: { ms: () => this.#appliedMs, waiterOf: () => undefined },
+      cleanUp: () => {},
+      hurry: () => {},
       submit: (_: Uint8Array, waiter?: CommandWaiter) => {
         this.#windowMs = (waiter as Admitted).window.limitMs;
         const atMs = this.nowMs + this.commitMs + this.jitterMs;

@@ -28,7 +28,6 @@ import { type FileError, LockstepError, lateOutcomes, REQUEST_TIMEOUT_MS } from 
 import { createRaft } from '@lockstep/raft';
 import {
   type CreateEngine,
-  hasJoined,
   isLedByAnother,
   levelRefusal,
   type MemberReplica,
@@ -36,7 +35,6 @@ import {
   openReplica,
   peerRefusal,
   type ReplicaOptions,
-  readIndex,
 } from '@lockstep/replica';
 import { memberDirectoryOf } from '@lockstep/replica/node';
 import {
@@ -258,7 +256,7 @@ export async function serve(
   const isProtected = (): boolean =>
     namesAdministrators ||
     // Until it has joined, the member does not know whether the cluster has users.
-    !hasJoined(replica) ||
+    !replica.joined ||
     isSecured(access());
   checkUpdatedList(settings, initial, replica, ({ isRefused, text }) => {
     if (!isRefused) return log.warn(text);
@@ -513,7 +511,7 @@ function announceWhenReady(
   }
   let hasFailed = false;
   const ask = (): void =>
-    readIndex(replica, {
+    replica.readIndex({
       reached: () => {
         const open = ports()
           .filter(({ listen }) => listen !== 'none')

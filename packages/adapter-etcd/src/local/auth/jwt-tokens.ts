@@ -2,7 +2,6 @@ import type { KeyObject } from 'node:crypto';
 import type { Clock, Principal } from '@lockstep/model';
 import { setBounded } from '@lockstep/model';
 import type { Replica } from '@lockstep/replica';
-import { readIndex } from '@lockstep/replica';
 import { authOf, userOf } from '../../state/auth/keyspaces.ts';
 import { nameOf, textOf } from '../../state/auth/records.ts';
 import { type Done, rpcError } from '../../wire/call.ts';
@@ -91,7 +90,7 @@ export class JwtTokens implements Tokens {
   /** The token may come from a member that has applied more auth changes than this one. */
   #catchUp({ revision }: Claims, settled: () => void): boolean {
     if (revision <= authOf(this.#replica.state).settings.revision) return false;
-    readIndex(this.#replica, { reached: () => settled(), failed: () => settled() });
+    this.#replica.readIndex({ reached: () => settled(), failed: () => settled() });
     return true;
   }
 

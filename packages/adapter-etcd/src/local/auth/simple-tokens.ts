@@ -1,7 +1,6 @@
 import { createHash } from 'node:crypto';
 import { type ByteString, type Principal, toByteString } from '@lockstep/model';
 import type { Replica } from '@lockstep/replica';
-import { readIndex } from '@lockstep/replica';
 import {
   encodeTokenIssue,
   encodeTokenRenewal,
@@ -81,7 +80,7 @@ export class SimpleTokens implements Tokens {
   settle(token: string, settled: () => void): boolean {
     const index = Number(token.slice(token.indexOf('.') + 1));
     if (!(index > this.#replica.state.appliedIndex)) return false;
-    readIndex(this.#replica, { reached: settled, failed: settled });
+    this.#replica.readIndex({ reached: settled, failed: settled });
     return true;
   }
 

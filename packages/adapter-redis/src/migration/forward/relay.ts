@@ -1,6 +1,6 @@
 import type { Socket } from 'node:net';
 import type { ByteString } from '@lockstep/model';
-import { type Flow, type Replica, readIndex } from '@lockstep/replica';
+import type { Flow, Replica } from '@lockstep/replica';
 import { encodeCall } from '../../client/resp-client.ts';
 import { keepAliveMs } from '../../session/idle-connections.ts';
 import type { Session } from '../../session/session.ts';
@@ -253,7 +253,7 @@ export class Relay {
     if (received - this.#parser.buffered <= this.#bytesConfirmed) return true;
     if (this.#isConfirming) return false;
     this.#isConfirming = true;
-    readIndex(this.#host.replica, {
+    this.#host.replica.readIndex({
       reached: () => {
         [this.#bytesConfirmed, this.#isConfirming] = [received, false];
         if (this.#stage === 'forwarding') this.proceed();

@@ -70,9 +70,9 @@ export class JournalRecorder {
   #authorOf(transaction: AppliedTransaction): Author {
     const { applying, clients, member } = this.#replica;
     // Before this run's hello, a sequence is that of an earlier run's command.
-    if (transaction.origin !== member || applying?.waiterOf(HELLO_SEQUENCE)) return NO_AUTHOR;
-    const caller = applying?.waiterOf(transaction.sequence)?.caller;
+    if (transaction.origin !== member || applying.waiterOf(HELLO_SEQUENCE)) return NO_AUTHOR;
+    const caller = applying.waiterOf(transaction.sequence)?.caller;
     const admin = caller instanceof AdminCaller ? caller : undefined;
-    return authorOf(this.#replica, admin?.client ?? clients?.authorOf(transaction), admin);
+    return authorOf(this.#replica, admin?.client ?? clients.authorOf(transaction), admin);
   }
 }

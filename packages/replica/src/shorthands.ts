@@ -1,0 +1,8 @@
+// The forms of two members of `Replica` that third-party adapters call.
+import type { Clients } from './clients/clients.ts';
+import type { ReadIndexWaiter, Replica } from './contract.ts';
+
+export const readIndex = (replica: Replica, waiter: ReadIndexWaiter): void =>
+  replica.readIndex(waiter);
+
+export const clientsOf = (replica: Replica, _ports?: unknown): Clients => replica.clients;
