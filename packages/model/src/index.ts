@@ -38,6 +38,7 @@ export * from './probe.ts';
 export { Queue } from './queue.ts';
 export { quotedKey } from './quoted-key.ts';
 export * from './sliced.ts';
+export { uncompressSnappy } from './snappy.ts';
 export { unmappedIp } from './unmapped-ip.ts';
 export {
   changesMs,

@@ -8,8 +8,7 @@ import type {
   FileError,
 } from '@lockstep/model';
 import { EMPTY_BYTES, invariant } from '@lockstep/model';
-import type { ClassicLevel, Iterator as LevelIterator } from 'classic-level';
-import { LevelBatch } from './level-batch.ts';
+import type { ChainedBatch, ClassicLevel, Iterator as LevelIterator } from 'classic-level';
 import { type Row, TableScan } from './level-scan.ts';
 import { syncDirectory } from './node-file-system.ts';
 import { settlePromise } from './promise-edge.ts';
@@ -28,6 +27,11 @@ const SHORT_BYTES = 64 * 1024 * 1024;
 
 const TABLES_PROPERTY = 'leveldb.sstables';
 
+type LevelBatch = ChainedBatch<LevelDatabase, Uint8Array, Uint8Array>;
+
+const add = (batch: LevelBatch, { key, value }: CheckpointChange): LevelBatch =>
+  value === undefined ? batch.del(key) : batch.put(key, value);
+
 const operationOf = ({ key, value }: CheckpointChange) =>
   value === undefined ? ({ type: 'del', key } as const) : ({ type: 'put', key, value } as const);
 
@@ -38,7 +42,6 @@ const operationOf = ({ key, value }: CheckpointChange) =>
  */
 export class LevelCheckpointStore implements CheckpointStore {
   readonly #database: LevelDatabase;
-  readonly #batch: LevelBatch;
   readonly #waitsForSpace: boolean;
   #isWriting = false;
   /** Opening moves LevelDB's log into a table, so the tables hold all rows until a write. */
@@ -56,7 +59,6 @@ export class LevelCheckpointStore implements CheckpointStore {
 
   constructor(database: LevelDatabase, waitsForSpace = true) {
     this.#database = database;
-    this.#batch = new LevelBatch(database);
     this.#waitsForSpace = waitsForSpace;
   }
 
@@ -94,26 +96,21 @@ export class LevelCheckpointStore implements CheckpointStore {
   }
 
   /**
-   * A few changes, which may be large values, go as an array, whose native copy is freed at once.
+   * A chained batch costs a twentieth of an array for each change, but only the garbage collector
+   * frees its native copy. So a few changes, which may be large values, go as an array.
    * `changes` is read once, because a second pass over an iterator would find nothing.
    */
   async #writeBatch(changes: Iterable<CheckpointChange>, sync: boolean): Promise<void> {
     const few: CheckpointChange[] = [];
-    const many = this.#batch;
-    try {
-      for (const change of changes) {
-        if (many.length > 0) {
-          many.add(change);
-          if (many.length % CHANGES_PER_ITERATION === 0) await nextIteration();
-        } else if (few.push(change) > FEW_CHANGES) {
-          for (const early of few.splice(0)) many.add(early);
-        }
+    let many: LevelBatch | undefined;
+    for (const change of changes) {
+      if (many !== undefined) {
+        if (add(many, change).length % CHANGES_PER_ITERATION === 0) await nextIteration();
+      } else if (few.push(change) > FEW_CHANGES) {
+        many = few.reduce(add, this.#database.batch());
       }
-      if (many.length > 0) await many.write(sync);
-      else await this.#database.batch(few.map(operationOf), { sync });
-    } finally {
-      many.clear();
     }
+    await (many?.write({ sync }) ?? this.#database.batch(few.map(operationOf), { sync }));
     // The batch may be in a new log file, whose name LevelDB does not sync.
     if (sync) await this.#syncDirectory();
   }

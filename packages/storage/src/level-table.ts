@@ -1,6 +1,5 @@
-import { BinaryFormatError, BinaryReader } from '@lockstep/model';
+import { BinaryFormatError, BinaryReader, uncompressSnappy } from '@lockstep/model';
 import { maskedChecksum } from './level-log-file.ts';
-import { uncompress } from './snappy.ts';
 
 /** Table format of LevelDB (doc/table_format.md). */
 const FOOTER_BYTES = 48;
@@ -69,7 +68,9 @@ function block(table: Buffer, handle: BinaryReader): Buffer | undefined {
 
 function contents(table: Buffer, offset: number, size: number): Buffer {
   const bytes = table.subarray(offset, offset + size);
-  return table[offset + size] === SNAPPY ? uncompress(bytes, BLOCK_BYTES_MAX) : Buffer.from(bytes);
+  return table[offset + size] === SNAPPY
+    ? uncompressSnappy(bytes, BLOCK_BYTES_MAX)
+    : Buffer.from(bytes);
 }
 
 function isBlockWhole(table: Buffer, offset: number, size: number): boolean {

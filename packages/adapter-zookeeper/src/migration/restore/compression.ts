@@ -1,7 +1,7 @@
 import { createReadStream } from 'node:fs';
 import { pipeline } from 'node:stream';
 import { createGunzip } from 'node:zlib';
-import snappy from 'snappyjs';
+import { uncompressSnappy } from '@lockstep/model';
 import { DamageError, RecordStream } from './record-stream.ts';
 
 const CHUNK_BYTES = 1024 * 1024;
@@ -48,7 +48,7 @@ async function* readSnappy(path: string): AsyncGenerator<Uint8Array> {
 
 function uncompress(block: Uint8Array): Uint8Array {
   try {
-    return snappy.uncompress(block, SNAPPY_BLOCK_BYTES_MAX);
+    return uncompressSnappy(block, SNAPPY_BLOCK_BYTES_MAX);
   } catch (error) {
     throw new DamageError(`Snappy: ${(error as Error).message}`);
   }

@@ -1,12 +1,12 @@
-// Restarts read checkpoints through this. The library snappyjs takes two to three times as long for
-// large values, and it pads a truncated block with zeros where this throws.
-import { BinaryFormatError, BinaryReader } from '@lockstep/model';
+// For checkpoints and ZooKeeper's snapshots. The library snappyjs takes two to three times as long
+// for large values, and it pads a truncated block with zeros where this throws.
+import { BinaryFormatError, BinaryReader } from './binary.ts';
 
 /** Up to this size, a loop copies faster than a native call. */
 const LOOP_BYTES_MAX = 32;
 
 /** Decompresses Snappy (format_description.txt). Throws BinaryFormatError if malformed. */
-export function uncompress(bytes: Uint8Array, bytesMax: number): Buffer {
+export function uncompressSnappy(bytes: Uint8Array, bytesMax: number): Buffer {
   const reader = new BinaryReader(bytes);
   const length = reader.varint();
   if (length > bytesMax) throw new BinaryFormatError(`${length} bytes are more than ${bytesMax}`);
