@@ -1,61 +1,7 @@
-// The part of the etcd v3 protocol that the client uses. Field numbers are those of the wire.
-import protobuf from 'protobufjs';
-
-const SCHEMA = `
-  syntax = "proto3";
-  message Header { int64 revision = 3; }
-  message KeyValue {
-    bytes key = 1; int64 create_revision = 2; int64 mod_revision = 3; int64 version = 4;
-    bytes value = 5; int64 lease = 6;
-  }
-  message RangeRequest {
-    bytes key = 1; bytes range_end = 2; int64 limit = 3; int32 sort_order = 5;
-    int32 sort_target = 6; int64 max_create_revision = 13;
-  }
-  message RangeResponse { Header header = 1; repeated KeyValue kvs = 2; bool more = 3; }
-  message Put {
-    bytes key = 1; bytes value = 2; int64 lease = 3; bool ignore_value = 5; bool ignore_lease = 6;
-  }
-  message Delete { bytes key = 1; bool prev_kv = 3; }
-  message DeleteResponse { int64 deleted = 2; repeated KeyValue prev_kvs = 3; }
-  message Operation { oneof kind { RangeRequest range = 1; Put put = 2; Delete delete = 3; } }
-  message Result { RangeResponse range = 1; DeleteResponse delete = 3; }
-  message Compare {
-    int32 target = 2; bytes key = 3; bytes range_end = 64;
-    oneof operand { int64 version = 4; int64 create_revision = 5; int64 mod_revision = 6; }
-  }
-  message TxnRequest {
-    repeated Compare compare = 1; repeated Operation success = 2; repeated Operation failure = 3;
-  }
-  message TxnResponse { Header header = 1; bool succeeded = 2; repeated Result responses = 3; }
-  message PipelineRequest { uint32 id = 1; TxnRequest txn = 2; }
-  message PipelineResponse {
-    uint32 id = 1; TxnResponse txn = 2; uint32 code = 3; string details = 4;
-    uint32 keys_per_lease = 5;
-  }
-  message WatchCreate {
-    bytes key = 1; bytes range_end = 2; int64 start_revision = 3; repeated int32 filters = 5;
-    int64 watch_id = 7;
-  }
-  message WatchCancel { int64 watch_id = 1; }
-  message Empty {}
-  message WatchRequest {
-    oneof kind { WatchCreate create = 1; WatchCancel cancel = 2; Empty progress = 3; }
-  }
-  message Event { bool deleted = 1; KeyValue kv = 2; }
-  message WatchResponse {
-    Header header = 1; int64 watch_id = 2; bool created = 3; bool canceled = 4;
-    int64 compact_revision = 5; string cancel_reason = 6; repeated Event events = 11;
-  }
-  message GrantRequest { int64 ttl = 1; int64 id = 2; }
-  message LeaseRequest { int64 id = 1; }
-  message LeaseResponse { int64 id = 2; int64 ttl = 3; }
-  message MembersRequest { bool linearizable = 1; }
-  message LoginRequest { string name = 1; string password = 2; }
-  message LoginResponse { string token = 2; }
-`;
-// The program may share this copy of protobufjs, and may have changed its defaults.
-const { root } = protobuf.parse(SCHEMA, { keepCase: false });
+// The calls of the etcd v3 protocol that the client makes. proto/etcd.proto has their messages.
+// The generated types leave every field optional, so these say what is sent and what arrives.
+import { BinaryReader, BinaryWriter } from '@bufbuild/protobuf/wire';
+import * as wire from './gen/etcd.ts';
 
 export interface KeyRange {
   readonly key: Buffer;
@@ -68,8 +14,7 @@ export interface KeyValue {
   readonly modRevision: number;
   readonly version: number;
   readonly value: Buffer;
-  /** Rounded to 53 bits. */
-  readonly lease: number;
+  readonly lease: bigint;
 }
 
 export interface RangeRequest extends KeyRange {
@@ -88,15 +33,10 @@ export interface RangeResponse extends Response {
   readonly more: boolean;
 }
 
-export interface Int64 {
-  readonly low: number;
-  readonly high: number;
-}
-
 interface Put {
   readonly key: Buffer;
-  readonly value?: Uint8Array;
-  readonly lease?: Int64;
+  readonly value?: Buffer;
+  readonly lease?: bigint;
   readonly ignoreValue?: boolean;
   readonly ignoreLease?: boolean;
 }
@@ -122,8 +62,8 @@ export interface TxnRequest {
 export interface TxnResponse extends Response {
   readonly succeeded: boolean;
   readonly responses: readonly {
-    readonly range: RangeResponse | null;
-    readonly delete: { readonly deleted: number; readonly prevKvs: readonly KeyValue[] } | null;
+    readonly range?: RangeResponse;
+    readonly delete?: { readonly deleted: number; readonly prevKvs: readonly KeyValue[] };
   }[];
 }
 
@@ -135,7 +75,7 @@ export interface PipelineRequest {
 /** The first one has the id 0 and answers no request. */
 export interface PipelineResponse {
   readonly id: number;
-  readonly txn: TxnResponse | null;
+  readonly txn?: TxnResponse;
   readonly code: number;
   readonly details: string;
   readonly keysPerLease: number;
@@ -160,72 +100,91 @@ export interface WatchResponse extends Response {
   readonly events: readonly WatchEvent[];
 }
 
-/** Lease ids have 64 bits, so the lease messages carry decimal strings. */
 export interface LeaseRequest {
-  readonly id: string;
+  readonly id: bigint;
 }
 
 export interface LeaseResponse extends LeaseRequest {
   /** In seconds. */
-  readonly ttl: string;
+  readonly ttl: number;
 }
 
 export interface Method<Request, Reply> {
   readonly path: string;
-  readonly encode: (request: Request) => Buffer;
+  readonly encode: (request: Request) => Uint8Array;
   readonly decode: (bytes: Buffer) => Reply;
 }
 
-function method<Request extends object, Reply>(
+// The library's own conversions need a global TextEncoder, which Jest's jsdom lacks.
+const toUtf8 = (text: string): Buffer<ArrayBuffer> => Buffer.from(text);
+const fromUtf8 = (bytes: Uint8Array): string => bytes.toString();
+
+interface Encoder<Request> {
+  encode(message: Request, writer: BinaryWriter): BinaryWriter;
+}
+
+/** Growing a new writer's buffer takes as long as the encoding, so a small one is used again. */
+let spareWriter: BinaryWriter | undefined;
+const SPARE_BYTES_MAX = 64 * 1024;
+
+function encode<Request>(encoder: Encoder<Request>, message: Request): Uint8Array {
+  const writer = spareWriter ?? new BinaryWriter(toUtf8);
+  spareWriter = undefined;
+  const bytes = encoder.encode(message, writer).finish();
+  if (bytes.length <= SPARE_BYTES_MAX) spareWriter = writer;
+  return bytes;
+}
+
+function method<Request, Reply>(
   name: string,
-  requestType: string,
-  replyType: string,
+  request: Encoder<Request>,
+  reply: { decode(reader: BinaryReader): unknown },
 ): Method<Request, Reply> {
-  const [request, reply] = [root.lookupType(requestType), root.lookupType(replyType)];
-  const conversion = { longs: replyType === 'LeaseResponse' ? String : Number, defaults: true };
   return {
     path: name.startsWith('/') ? name : `/etcdserverpb.${name}`,
-    encode: (message) => request.encode(message).finish() as Buffer,
-    decode: (bytes) => reply.toObject(reply.decode(bytes), conversion) as Reply,
+    encode: (message) => encode(request, message),
+    decode: (bytes) => reply.decode(new BinaryReader(bytes, fromUtf8)) as Reply,
   };
 }
 
-const leaseMethod = <Request extends LeaseRequest>(
-  name: string,
-  requestType = 'LeaseRequest',
-): Method<Request, LeaseResponse> => method(`Lease/Lease${name}`, requestType, 'LeaseResponse');
+const leaseMethod = (name: string): Method<LeaseRequest, LeaseResponse> =>
+  method(`Lease/Lease${name}`, wire.LeaseRequest, wire.LeaseResponse);
 
 export const RANGE = method<RangeRequest, RangeResponse>(
   'KV/Range',
-  'RangeRequest',
-  'RangeResponse',
+  wire.RangeRequest,
+  wire.RangeResponse,
 );
-export const TXN = method<TxnRequest, TxnResponse>('KV/Txn', 'TxnRequest', 'TxnResponse');
+export const TXN = method<TxnRequest, TxnResponse>('KV/Txn', wire.TxnRequest, wire.TxnResponse);
 /** A small transaction that is safe to repeat. It takes the pipeline, if the member offers one. */
 export const QUEUE_TXN: typeof TXN = { ...TXN };
 export const PIPELINE = method<PipelineRequest, PipelineResponse>(
   '/lockstep.Client/Pipeline',
-  'PipelineRequest',
-  'PipelineResponse',
+  wire.PipelineRequest,
+  wire.PipelineResponse,
 );
 export const WATCH = method<WatchRequest, WatchResponse>(
   'Watch/Watch',
-  'WatchRequest',
-  'WatchResponse',
+  wire.WatchRequest,
+  wire.WatchResponse,
 );
-export const GRANT = leaseMethod<LeaseRequest & { ttl: number }>('Grant', 'GrantRequest');
+export const GRANT = method<LeaseRequest & { ttl: number }, LeaseResponse>(
+  'Lease/LeaseGrant',
+  wire.GrantRequest,
+  wire.LeaseResponse,
+);
 export const REVOKE = leaseMethod('Revoke');
 export const KEEP_ALIVE = leaseMethod('KeepAlive');
 export const TIME_TO_LIVE = leaseMethod('TimeToLive');
 export const MEMBERS = method<{ linearizable: true }, object>(
   'Cluster/MemberList',
-  'MembersRequest',
-  'Empty',
+  wire.MembersRequest,
+  wire.Empty,
 );
 export const LOGIN = method<{ name: string; password: string }, { token: string }>(
   'Auth/Authenticate',
-  'LoginRequest',
-  'LoginResponse',
+  wire.LoginRequest,
+  wire.LoginResponse,
 );
 
 export const OLDEST_FIRST = { sortTarget: 2, sortOrder: 1 } as const;

@@ -141,7 +141,7 @@ describe.each(LANGUAGES)('$language', ({ command, has }) => {
     await call.reaches({ tokens: [expect.any(Number)] });
     wire.reset('refuse');
     // A lease does not age while a cluster is down. Here it is renewed instead.
-    const [id, direct] = [`${await leaseOf(name)}`, new Connection({ endpoints: member.address })];
+    const [id, direct] = [await leaseOf(name), new Connection({ endpoints: member.address })];
     const renew = () => direct.call(KEEP_ALIVE, { id }).catch(() => undefined);
     const renewals = setInterval(renew, 200);
     onTestFinished(() => void [clearInterval(renewals), direct.close()]);

@@ -11,7 +11,8 @@ export const LAYERS: Readonly<Record<string, string>> = {
   'packages/adapter-zookeeper': 'wire state procedures local requests session admin migration',
   'packages/backup': 'target encryption format restore archiver',
   'packages/client':
-    'errors.ts api.ts arguments.ts etcd.ts async telemetry connection streams queue recipes work',
+    'errors.ts api.ts arguments.ts gen etcd.ts async telemetry connection streams queue recipes ' +
+    'work',
   'packages/lua': 'runtime syntax compiler library',
   'packages/replica':
     'clients contract.ts engine.ts options.ts key-store.ts locks adapter.ts checkpoint log ' +

@@ -1,6 +1,6 @@
 // etcd's members, and the entries of its log that change them.
 import type { BoltReader } from '../backup/bolt-reader.ts';
-import { bytesOf, type Fields, idOf, numberOf, readFields } from './fields.ts';
+import { ConfChange, InternalRaftRequest, V2Request } from '../gen/log.ts';
 
 export interface EtcdMember {
   readonly id: bigint;
@@ -29,13 +29,10 @@ export interface MemberJson {
 }
 
 export const EntryType = { Request: 0, MemberChange: 1 } as const;
-/** The fields of etcd's InternalRaftRequest that can name a member. */
-export const MemberField = { V2: 2, Announcement: 1301 } as const;
 const ChangeType = { Remove: 1, Update: 2 } as const;
 const ATTRIBUTES = /^\/0\/members\/([0-9a-f]+)\/attributes$/;
 
-const textOf = (field: Fields[number]): string => Buffer.from(bytesOf(field)).toString();
-const jsonOf = (field: Fields[number]): MemberJson => JSON.parse(textOf(field)) as MemberJson;
+const jsonOf = (text: string): MemberJson => JSON.parse(text) as MemberJson;
 
 /** The id is passed separately, because JSON.parse would round it. */
 export function memberOf(id: bigint, json: MemberJson): EtcdMember {
@@ -44,7 +41,9 @@ export function memberOf(id: bigint, json: MemberJson): EtcdMember {
 }
 
 export const storedMembership = (file: BoltReader): Membership => ({
-  members: [...file.rows('members')].map(([id, json]) => memberOf(BigInt(`0x${id}`), jsonOf(json))),
+  members: [...file.rows('members')].map(([id, json]) =>
+    memberOf(BigInt(`0x${id}`), jsonOf(`${json}`)),
+  ),
   removed: [...file.rows('members_removed')].map(([id]) => BigInt(`0x${id}`)),
 });
 
@@ -85,34 +84,26 @@ export function membersAfter(
 export function memberChangeOf(type: number, data: Uint8Array): MemberChange | undefined {
   if (type === EntryType.MemberChange) return readConfChange(data);
   if (type !== EntryType.Request) return undefined;
-  const fields = readFields(data);
-  if (fields[MemberField.V2] !== undefined) return readV2Announcement(fields);
-  const announcement = fields[MemberField.Announcement];
-  return announcement === undefined ? undefined : readAnnouncement(bytesOf(announcement));
+  const { v2, announcement } = InternalRaftRequest.decode(data);
+  if (v2 !== undefined) return readV2Announcement(data);
+  if (announcement === undefined) return undefined;
+  return { kind: 'announce', id: announcement.memberId, name: announcement.attributes?.name ?? '' };
 }
 
-/** raftpb.ConfChange: 2 is the type, 3 the member's id, 4 the member as JSON. */
 function readConfChange(data: Uint8Array): MemberChange {
-  const [, , type, member, context] = readFields(data);
-  const id = idOf(member);
-  if (numberOf(type) === ChangeType.Remove) return { kind: 'remove', id };
+  const { type, memberId: id, context } = ConfChange.decode(data);
+  if (type === ChangeType.Remove) return { kind: 'remove', id };
   const json = jsonOf(context);
   if (json.isPromote) return { kind: 'promote', id };
   const named = memberOf(id, json);
-  if (numberOf(type) === ChangeType.Update) return { kind: 'update', id, peerUrls: named.peerUrls };
+  if (type === ChangeType.Update) return { kind: 'update', id, peerUrls: named.peerUrls };
   return { kind: 'add', ...named };
 }
 
-/** A member announces its name at each start: 1 is its id, 2 its attributes. */
-function readAnnouncement(request: Uint8Array): MemberChange {
-  const [, id, attributes] = readFields(request);
-  return { kind: 'announce', id: idOf(id), name: textOf(readFields(bytesOf(attributes))[1]) };
-}
-
-/** Older versions announce with a v2 request: 2 is its method, 3 its path, 4 its value. */
-function readV2Announcement([, , method, path, value]: Fields): MemberChange | undefined {
-  if (textOf(method) !== 'PUT') return undefined;
-  const id = ATTRIBUTES.exec(textOf(path))?.[1];
+/** Older versions of etcd announce a member's name with a v2 request. */
+function readV2Announcement(data: Uint8Array): MemberChange | undefined {
+  const { method, path, value } = V2Request.decode(data);
+  const id = method === 'PUT' ? ATTRIBUTES.exec(path)?.[1] : undefined;
   if (id === undefined) return undefined;
   return { kind: 'announce', id: BigInt(`0x${id}`), name: jsonOf(value).name ?? '' };
 }

@@ -1,7 +1,7 @@
 // etcd's Raft snapshots: files named TERM-INDEX.snap beside its database. Each holds the store of
 // the v2 API as JSON, and that store holds the members.
 import { crc32c } from '@lockstep/model';
-import { bytesOf, numberOf, readFields } from './fields.ts';
+import { Snapshot, SnapshotFile } from '../gen/log.ts';
 import { type MemberJson, type Membership, memberOf } from './members.ts';
 
 export interface SnapshotFiles {
@@ -46,13 +46,11 @@ export function snapshotMembership(files: SnapshotFiles, applied: number): Membe
   };
 }
 
-/** The file has the fields CRC 1 and snapshot 2. Field 1 of the snapshot is the store. */
 function storeIn(file: Buffer): StoreNode | undefined {
   try {
-    const [, crc, snapshot] = readFields(file);
-    if (crc32c(bytesOf(snapshot)) !== numberOf(crc)) return undefined;
-    const store = Buffer.from(bytesOf(readFields(bytesOf(snapshot))[1]));
-    return (JSON.parse(store.toString()) as { Root: StoreNode }).Root;
+    const { crc, snapshot } = SnapshotFile.decode(file);
+    if (crc32c(snapshot) !== crc) return undefined;
+    return (JSON.parse(Snapshot.decode(snapshot).store) as { Root: StoreNode }).Root;
   } catch {
     return undefined;
   }

@@ -8,6 +8,7 @@
 // Changes of members are left to members.ts.
 import { type ByteString, type Revision, toByteString } from '@lockstep/model';
 import { KeyValue } from '../gen/kv.ts';
+import { InternalRaftRequest } from '../gen/log.ts';
 import {
   AlarmRequest,
   AlarmRequest_AlarmAction,
@@ -24,8 +25,7 @@ import {
   TxnRequest,
 } from '../gen/rpc.ts';
 import { contains, keyRange } from '../wire/key-range.ts';
-import { bytesOf, readFields } from './fields.ts';
-import { EntryType, MemberField } from './members.ts';
+import { EntryType } from './members.ts';
 import type { WalEntry } from './wal.ts';
 
 /** What the database holds. It has no alarm CORRUPT. */
@@ -40,26 +40,6 @@ export interface Applied {
   /** Reads the whole database, so it is called only if an entry depends on a key. */
   live(): Iterable<KeyValue>;
 }
-
-/** The fields of etcd's InternalRaftRequest. */
-const Field = {
-  Id: 1,
-  Put: 4,
-  DeleteRange: 5,
-  Txn: 6,
-  Compaction: 7,
-  LeaseGrant: 8,
-  LeaseRevoke: 9,
-  Alarm: 10,
-  Header: 100,
-  AuthEnable: 1000,
-  AuthDisable: 1011,
-} as const;
-
-/** Reads, logins, lease checkpoints, etcd's versions, and members' names. */
-const WITHOUT_DATA: ReadonlySet<number> = new Set([
-  3, 11, 1012, 1013, 1102, 1106, 1107, 1202, 1300, 1301, 1302, 9900,
-]);
 
 const LEASE_SECONDS_MAX = 9_000_000_000;
 const NO_KEY = KeyValue.decode(new Uint8Array(0));
@@ -90,13 +70,11 @@ class Trial {
 
   changes({ type, data, index }: WalEntry): boolean {
     if (type !== EntryType.Request) return type !== EntryType.MemberChange;
-    const fields = readFields(data);
+    const request = InternalRaftRequest.decode(data);
     // The keys of the v2 API are not in the database, and do not carry over.
-    if (fields[MemberField.V2] !== undefined) return false;
-    return Object.keys(fields)
-      .map(Number)
-      .filter((field) => field !== Field.Id && field !== Field.Header && !WITHOUT_DATA.has(field))
-      .some((field) => this.#requestChanges(field, bytesOf(fields[field]), index));
+    if (request.v2 !== undefined) return false;
+    const isUnknown = Object.keys(request._unknownFields ?? {}).length > 0;
+    return isUnknown || this.#requestChanges(request, index);
   }
 
   unappliedLast(): number | undefined {
@@ -127,36 +105,30 @@ class Trial {
     return alarm === AlarmType.CORRUPT && this.#overwrites(`alarm ${memberID}`, index, isDisarmed);
   }
 
-  #requestChanges(field: number, request: Uint8Array, index: number): boolean {
-    switch (field) {
-      case Field.Put:
-        return this.#operationChanges({ requestPut: PutRequest.decode(request) });
-      case Field.DeleteRange:
-        return this.#operationChanges({ requestDeleteRange: DeleteRangeRequest.decode(request) });
-      case Field.Txn:
-        return this.#operationChanges({ requestTxn: TxnRequest.decode(request) });
-      case Field.Compaction: {
-        const { revision } = CompactionRequest.decode(request);
-        return this.#applied.compacted < revision && revision <= this.#applied.revision;
-      }
-      case Field.LeaseGrant:
-        return this.#grantChanges(LeaseGrantRequest.decode(request), index);
-      case Field.LeaseRevoke: {
-        const { ID } = LeaseRevokeRequest.decode(request);
-        this.#leases.set(ID, false);
-        this.#overwrites(`lease ${ID}`, index, !this.#applied.leases.has(ID));
-        this.#leasesWithKeys ??= new Set([...this.#live().values()].map(({ lease }) => lease));
-        return ID !== 0n && this.#leasesWithKeys.has(ID);
-      }
-      case Field.Alarm:
-        return this.#alarmChanges(AlarmRequest.decode(request), index);
-      case Field.AuthEnable:
-        return !this.#applied.isAuthEnabled;
-      case Field.AuthDisable:
-        return this.#applied.isAuthEnabled;
-      default:
-        return true;
+  #revokeChanges({ ID }: LeaseRevokeRequest, index: number): boolean {
+    this.#leases.set(ID, false);
+    this.#overwrites(`lease ${ID}`, index, !this.#applied.leases.has(ID));
+    this.#leasesWithKeys ??= new Set([...this.#live().values()].map(({ lease }) => lease));
+    return ID !== 0n && this.#leasesWithKeys.has(ID);
+  }
+
+  /** etcd puts one request into each entry. */
+  #requestChanges(request: InternalRaftRequest, index: number): boolean {
+    const { put, deleteRange, txn, compaction, leaseGrant, leaseRevoke, alarm } = request;
+    if (compaction) {
+      const { revision } = CompactionRequest.decode(compaction);
+      return this.#applied.compacted < revision && revision <= this.#applied.revision;
     }
+    if (leaseGrant) return this.#grantChanges(LeaseGrantRequest.decode(leaseGrant), index);
+    if (leaseRevoke) return this.#revokeChanges(LeaseRevokeRequest.decode(leaseRevoke), index);
+    if (alarm) return this.#alarmChanges(AlarmRequest.decode(alarm), index);
+    if (request.authEnable) return !this.#applied.isAuthEnabled;
+    if (request.authDisable) return this.#applied.isAuthEnabled;
+    return this.#operationChanges({
+      requestPut: put && PutRequest.decode(put),
+      requestDeleteRange: deleteRange && DeleteRangeRequest.decode(deleteRange),
+      requestTxn: txn && TxnRequest.decode(txn),
+    });
   }
 
   #operationChanges({ requestPut: put, requestDeleteRange, requestTxn }: RequestOp): boolean {

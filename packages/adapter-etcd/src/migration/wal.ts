@@ -1,9 +1,9 @@
 // etcd's write-ahead log: files named SEQUENCE-INDEX.wal, where INDEX is the first entry written
 // to the file. A record has a length of 8 bytes, whose highest byte gives the padding, then a
-// message with the fields type 1, CRC 2 and data 3. The CRC covers the data of all records so far.
+// message `Record`. Its CRC covers the data of all records so far.
 // The unused end of a file is zeros.
 import { crc32c } from '@lockstep/model';
-import { bytesOf, type Fields, idOf, numberOf, readFields } from './fields.ts';
+import { Entry, HardState, Metadata, Record, SnapshotPosition } from '../gen/log.ts';
 import { type MemberChange, memberChangeOf } from './members.ts';
 
 export interface WalFiles {
@@ -52,18 +52,18 @@ export function readWal(files: WalFiles, applied: number, from: number = applied
   /** No entry is missing between `from` and this one. */
   let reached = from;
   let last = { index: 0, term: 0 };
-  let metadata: Fields = [];
-  for (const [type, fields] of recordsOf(files, neededFiles(files.names, from))) {
-    if (type === RecordType.Metadata) metadata = fields;
-    else if (type === RecordType.State)
-      [term, committed] = [numberOf(fields[1]), numberOf(fields[3])];
+  let [memberId, clusterId] = [0n, 0n];
+  for (const { type, data } of recordsOf(files, neededFiles(files.names, from))) {
+    if (type === RecordType.Metadata) ({ memberId, clusterId } = Metadata.decode(data));
+    else if (type === RecordType.State) ({ term, commit: committed } = HardState.decode(data));
     else if (type === RecordType.Snapshot) {
-      const snapshot = { index: numberOf(fields[1]), term: numberOf(fields[2]) };
+      const snapshot = SnapshotPosition.decode(data);
       snapshotIndex = Math.max(snapshotIndex, snapshot.index);
-      if (snapshot.index > last.index) last = snapshot;
+      if (snapshot.index > last.index) last = { index: snapshot.index, term: snapshot.term };
     } else if (type === RecordType.Entry) {
-      last = { index: numberOf(fields[3]), term: numberOf(fields[2]) };
-      const { index } = last;
+      const entry = Entry.decode(data);
+      const { index } = entry;
+      last = { index, term: entry.term };
       // The caller refuses a log whose snapshot is ahead of the database, with a better reason.
       if (snapshotIndex > applied) continue;
       if (index > reached + 1) throw new Error(`entry ${index - 1} is missing`);
@@ -72,13 +72,11 @@ export function readWal(files: WalFiles, applied: number, from: number = applied
       entries.length = Math.max(0, index - applied - 1);
       while ((memberChanges.at(-1)?.index ?? 0) >= index) memberChanges.pop();
       if (index <= from) continue;
-      const entry = { ...last, type: numberOf(fields[1]), data: bytesOf(fields[4]) };
       if (index > applied) entries.push(entry);
       const change = memberChangeOf(entry.type, entry.data);
       if (change !== undefined) memberChanges.push({ index, change });
     } else throw new Error(`it has a record of the unknown type ${type}`);
   }
-  const [memberId, clusterId] = [idOf(metadata[1]), idOf(metadata[2])];
   if (memberId === 0n) throw new Error('it names no member');
   if (reached < snapshotIndex && snapshotIndex <= applied) {
     throw new Error(`the snapshot of entry ${snapshotIndex} is missing`);
@@ -98,7 +96,7 @@ function neededFiles(all: readonly string[], from: number): string[] {
   return needed;
 }
 
-function* recordsOf(files: WalFiles, names: readonly string[]): Generator<[number, Fields]> {
+function* recordsOf(files: WalFiles, names: readonly string[]): Generator<Record> {
   let crc: number | undefined;
   for (const name of names) {
     const { bytes: file, sizeBytes } = files.read(name);
@@ -112,7 +110,7 @@ function* recordsOf(files: WalFiles, names: readonly string[]): Generator<[numbe
       // Each file begins with the CRC of those before it.
       crc = record.type === RecordType.Crc ? (crc ?? record.crc) : crc32c(record.data, crc);
       if (crc !== record.crc) throw damaged();
-      if (record.type !== RecordType.Crc) yield [record.type, readFields(record.data)];
+      if (record.type !== RecordType.Crc) yield record;
       at = end + (file[start - 1]! & 0x7);
     }
     if (at === 0 || !isZeros(file.subarray(at))) throw damaged();
@@ -125,10 +123,9 @@ function withZeros(file: Buffer, start: number, end: number): Buffer {
   return end <= file.length ? bytes : Buffer.concat([bytes], end - start);
 }
 
-function attempt(bytes: Uint8Array): { type: number; crc: number; data: Uint8Array } | undefined {
+function attempt(bytes: Uint8Array): Record | undefined {
   try {
-    const [, type, crc, data] = readFields(bytes);
-    return { type: numberOf(type), crc: numberOf(crc), data: bytesOf(data) };
+    return Record.decode(bytes);
   } catch {
     return undefined;
   }

@@ -196,7 +196,7 @@ export class Connection {
 
   /** A linearizable request that any user may send. */
   async probe(signal?: Signal): Promise<void> {
-    await this.call(TIME_TO_LIVE, { id: '0' }, { signal });
+    await this.call(TIME_TO_LIVE, { id: 0n }, { signal });
   }
 
   /** Finds a member, and sets `keysPerLease` before the first lock needs it. */

@@ -47,9 +47,9 @@ export const queueOf = (name: string): Required<KeyRange> =>
  */
 export function contendersIn(queue: KeyRange, kvs: readonly KeyValue[]): KeyValue[] {
   return kvs.filter((kv) => {
-    if (kv.lease === 0 || !kv.key.includes(SLASH, queue.key.length)) return true;
+    if (kv.lease === 0n || !kv.key.includes(SLASH, queue.key.length)) return true;
     const hex = LEASE_IN_KEY.exec(idOf(kv))?.[1];
-    return hex === undefined || Number(BigInt(`0x${hex}`)) !== kv.lease;
+    return hex === undefined || BigInt(`0x${hex}`) !== kv.lease;
   });
 }
 

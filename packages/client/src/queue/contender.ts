@@ -151,7 +151,7 @@ export class Contender {
     const reads = this.#queueReads();
     return {
       compare: (onlyIfFree ? this.#queues : own).map((range) => createdAt(range, 0)),
-      success: [...keys.map((key) => ({ put: { key, value, lease: lease.bits } })), ...reads],
+      success: [...keys.map((key) => ({ put: { key, value, lease: lease.id } })), ...reads],
       failure: [...own.map((range) => ({ range })), ...(onlyIfFree ? reads : [])],
     };
   }

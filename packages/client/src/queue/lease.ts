@@ -5,7 +5,7 @@ import { Trigger } from '../async/trigger.ts';
 import { ATTEMPT_MS, type CallOptions } from '../connection/connection.ts';
 import { isRefusal } from '../connection/failure.ts';
 import { UnreachableError } from '../errors.ts';
-import { GRANT, type Int64, LEASE_EXISTS, REVOKE } from '../etcd.ts';
+import { GRANT, LEASE_EXISTS, REVOKE } from '../etcd.ts';
 import type { Renewable } from '../streams/renewals.ts';
 import type { Context } from './context.ts';
 import { LeaseDeadline } from './lease-deadline.ts';
@@ -19,9 +19,8 @@ export const RETRY_PAUSE_MS = 1000;
 
 /** A lease that is renewed for as long as it has a listener. */
 export class Lease implements Renewable {
-  readonly id: string;
+  readonly id: bigint;
   readonly hex: string;
-  readonly bits: Int64;
   /** Fires when the renewals have stopped for good. */
   readonly abandoned = new Trigger();
   isGranted = false;
@@ -41,10 +40,8 @@ export class Lease implements Renewable {
   #demanded = -Infinity;
 
   constructor(context: Context, ttlMs: number, marginMs: number | undefined) {
-    const id = (randomBytes(8).readBigUInt64BE() >> 1n) | 1n;
-    this.id = id.toString();
-    this.hex = id.toString(16);
-    this.bits = { low: Number(id & 0xffffffffn), high: Number(id >> 32n) };
+    this.id = (randomBytes(8).readBigUInt64BE() >> 1n) | 1n;
+    this.hex = this.id.toString(16);
     this.#context = context;
     this.#deadline = new LeaseDeadline(ttlMs);
     this.#marginMs = marginMs;
@@ -116,7 +113,7 @@ export class Lease implements Renewable {
         throw error;
       });
       this.isGranted = true;
-      this.renewed(this.#requestedAt, Number(reply.ttl) * 1000);
+      this.renewed(this.#requestedAt, reply.ttl * 1000);
     });
   }
 

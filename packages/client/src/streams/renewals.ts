@@ -8,7 +8,7 @@ const CHECK_INTERVAL_MS = 100;
 const BACKLOG_MAX = 500;
 
 export interface Renewable {
-  readonly id: string;
+  readonly id: bigint;
   /** How long to wait for a member's reply before the renewal goes to the next member. */
   readonly patienceMs: number;
   /** The renewal that was sent at `sentAt` was answered. A TTL of 0 means the lease is gone. */
@@ -20,9 +20,9 @@ export class Renewals {
   readonly #connection: Connection;
   readonly #stream: FailoverStream<LeaseRequest, LeaseResponse>;
   readonly #leases = new Set<Renewable>();
-  readonly #unanswered = new Map<string, Renewable>();
+  readonly #unanswered = new Map<bigint, Renewable>();
   /** Send times on the current stream. A lease has at most one request on each stream. */
-  #sentAt = new Map<string, number>();
+  #sentAt = new Map<bigint, number>();
   #silentSince = 0;
   #patienceMs = Infinity;
   #checks: NodeJS.Timeout | undefined;
@@ -71,7 +71,7 @@ export class Renewals {
     for (const lease of this.#leases) this.forget(lease);
   }
 
-  #send(id: string): void {
+  #send(id: bigint): void {
     if (!this.#stream.isOpen || this.#sentAt.has(id)) return;
     this.#sentAt.set(id, clock.now());
     this.#stream.write({ id });
@@ -79,7 +79,7 @@ export class Renewals {
 
   /** A late reply on an earlier stream is still valid, timed from its request on that stream. */
   #opened(): (reply: LeaseResponse) => void {
-    const sendTimes = new Map<string, number>();
+    const sendTimes = new Map<bigint, number>();
     this.#sentAt = sendTimes;
     this.#silentSince = clock.now();
     for (const id of this.#unanswered.keys()) this.#send(id);
@@ -90,7 +90,7 @@ export class Renewals {
       this.#connection.answered();
       if (sentAt === undefined || lease === undefined) return;
       this.#unanswered.delete(id);
-      lease.renewed(sentAt, Number(ttl) * 1000);
+      lease.renewed(sentAt, ttl * 1000);
     };
   }
 

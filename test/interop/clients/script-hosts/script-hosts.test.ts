@@ -13,17 +13,29 @@ const here = (file: string): string => join(import.meta.dirname, file);
 const { dependencies } = JSON.parse(
   readFileSync(join(ROOT, 'packages/client/package.json'), 'utf8'),
 );
+const PROTOBUF = '@bufbuild/protobuf';
 const pyproject = readFileSync(join(PYTHON_CLIENT, 'pyproject.toml'), 'utf8');
 const REQUIRED = [.../^dependencies = .*/m.exec(pyproject)![0].matchAll(/"(\w+)>=([\d.]+)/g)];
 
 describe.runIf(isLong)('a service', { timeout: 600_000 }, () => {
   const member = useMember();
 
-  // npm gives the client its own protobufjs, so it allows any. With the same one, they share it.
+  // npm gives the client its own @bufbuild/protobuf, so it allows any.
   it.each([
-    ['oldest', ['@grpc/grpc-js@1.6.12', 'protobufjs@6.11.4', '@opentelemetry/api@1.0.0']],
-    ['same', ['@grpc/grpc-js', `protobufjs@${dependencies.protobufjs}`]],
-    ['newest', ['@grpc/grpc-js', 'protobufjs', '@opentelemetry/api'].map((one) => `${one}@latest`)],
+    [
+      'oldest',
+      [
+        '@grpc/grpc-js@1.6.12',
+        'protobufjs@6.11.4',
+        `${PROTOBUF}@1.10.0`,
+        '@opentelemetry/api@1.0.0',
+      ],
+    ],
+    ['same', ['@grpc/grpc-js', 'protobufjs', `${PROTOBUF}@${dependencies[PROTOBUF]}`]],
+    [
+      'newest',
+      ['@grpc/grpc-js', 'protobufjs', PROTOBUF, '@opentelemetry/api'].map((one) => `${one}@latest`),
+    ],
   ])('in Node.js works with the %s packages', async (age, packages) => {
     const project = temporaryDirectory(onTestFinished, 'node-host-');
     await installLibraries(project, ['client'], ['--save-exact', ...packages]);

@@ -1,9 +1,7 @@
 // A service that has its own gRPC and protobuf packages, and reads through them what Lockstep wrote.
 import grpc from '@grpc/grpc-js';
+import { connect } from '@lockstep/client';
 import protobuf from 'protobufjs';
-
-protobuf.parse.defaults.keepCase = true;
-const { connect } = await import('@lockstep/client');
 
 const [endpoints, key] = process.argv.slice(2);
 const client = await connect({ endpoints });
@@ -15,7 +13,7 @@ await client.close();
 
 const { root } = protobuf.parse(`syntax = "proto3"; package etcdserverpb;
   message RangeRequest { bytes key = 1; }
-  message KeyValue { string the_value = 5; }
+  message KeyValue { string value = 5; }
   message RangeResponse { repeated KeyValue kvs = 2; }`);
 const channel = new grpc.Client(endpoints, grpc.credentials.createInsecure());
 channel.makeUnaryRequest(
@@ -24,7 +22,7 @@ channel.makeUnaryRequest(
   (bytes) => root.lookupType('RangeResponse').decode(bytes),
   { key: Buffer.from(key) },
   (error, reply) => {
-    console.log(error ?? reply.kvs[0].the_value);
+    console.log(error ?? reply.kvs[0].value);
     channel.close();
   },
 );
