@@ -12,10 +12,10 @@ import type { EtcdTarget } from './etcd-targets.ts';
 /** Our etcd server over a member without a log, in this process. */
 export async function startLocalServer(): Promise<EtcdTarget> {
   const address = `127.0.0.1:${await freePort()}`;
-  const image = new LocalCheckpoint();
+  const checkpoint = new LocalCheckpoint();
   const stateMachine = createStateMachine({
     extensions: [etcdExtension],
-    image,
+    image: checkpoint,
     bootstrap: {
       clusterId: 0x70c4_57e9_1234_5678n,
       members: [
@@ -34,7 +34,7 @@ export async function startLocalServer(): Promise<EtcdTarget> {
     dataDirectory: '00000000-0000-4000-8000-000000000001',
     addresses: { etcd: address },
   });
-  const replica = createLocalReplica({ stateMachine, image, hello, clock, scheduler });
+  const replica = createLocalReplica({ stateMachine, checkpoint, hello, clock, scheduler });
   const ports = { clock, random, scheduler };
   const handle = await new Promise<{ close(done: () => void): void }>((resolve, reject) => {
     startEtcdServer({ replica, ports, address }, (error, started) => {

@@ -67,11 +67,11 @@ export type BridgedMember = Awaited<ReturnType<typeof bridgedMember>>;
 
 /** The lock `job` is bridged at its default places, or at `key` in Redis. */
 export async function bridgedMember(level: number, key = 'job', create = createStateMachine) {
-  const [clock, image] = [new ManualClock(), new LocalCheckpoint()];
+  const [clock, checkpoint] = [new ManualClock(), new LocalCheckpoint()];
   const members = [{ id: 1, name: 'n1', etcdId: 1n, peerAddress: '127.0.0.1:2380' }];
   const bootstrap = { clusterId: 1n, members, options: {}, electionTimeoutMs: 1_000_000_000 };
-  const stateMachine = create({ extensions: EXTENSIONS, image, bootstrap });
-  const replica = createLocalReplica({ stateMachine, clock, scheduler, image });
+  const stateMachine = create({ extensions: EXTENSIONS, image: checkpoint, bootstrap });
+  const replica = createLocalReplica({ stateMachine, clock, scheduler, checkpoint });
   onTestFinished(() => replica.close());
   const apply = (command: Uint8Array): Promise<CommandOutcome> =>
     new Promise((applied, failed) => void replica.submit(command, { applied, failed }));

@@ -39,7 +39,7 @@ const WAL_SIZES = {
 /** How one run looks at, or into, what a member does. */
 export interface Hooks {
   readonly wrapNetwork?: (network: Network) => Network;
-  readonly wrapImages?: (images: CheckpointDirectory) => CheckpointDirectory;
+  readonly wrapCheckpoints?: (checkpoints: CheckpointDirectory) => CheckpointDirectory;
 }
 
 /** One member on real files, in this process. */
@@ -97,7 +97,7 @@ export class DamageCluster {
       firstHealth: '',
     };
     this.members.set(id, member);
-    const images = this.#watch(
+    const checkpoints = this.#watch(
       new LevelCheckpointDirectory(join(path, 'images'), { writeBufferBytes: 64 * 1024 }),
     );
     const network = this.hub.join(id, incarnation);
@@ -129,18 +129,18 @@ export class DamageCluster {
               member.logState = state;
               done(error, log, state);
             }),
-          images: hooks.wrapImages?.(images) ?? images,
+          checkpoints: hooks.wrapCheckpoints?.(checkpoints) ?? checkpoints,
           directory: {
-            get image() {
-              return directory.image;
+            get checkpoint() {
+              return directory.checkpoint;
             },
             nextIncarnation: (done) => directory.nextIncarnation(done),
-            switchImage: (name, done) => directory.setImage(name, done),
+            switchCheckpoint: (name, done) => directory.setCheckpoint(name, done),
           },
-          createStateMachine: (image) =>
+          createStateMachine: (checkpoint) =>
             createStateMachine({
               extensions: [journalExtension],
-              image,
+              image: checkpoint,
               bootstrap: {
                 clusterId: 0xddn,
                 members: IDS.map((peer) => ({
@@ -186,11 +186,11 @@ export class DamageCluster {
     return member;
   }
 
-  /** Remembers every open image, so that each is closed whatever became of its member. */
-  #watch(images: CheckpointDirectory): CheckpointDirectory {
+  /** Remembers every open checkpoint, so that each is closed whatever became of its member. */
+  #watch(checkpoints: CheckpointDirectory): CheckpointDirectory {
     return {
       open: (name, create, done) =>
-        images.open(name, create, (error, store) => {
+        checkpoints.open(name, create, (error, store) => {
           if (error === undefined) {
             this.#stores.add(store);
             const close = store.close.bind(store);
@@ -201,8 +201,8 @@ export class DamageCluster {
           }
           done(error, store);
         }),
-      remove: (name, done) => images.remove(name, done),
-      rename: (from, to, done) => images.rename(from, to, done),
+      remove: (name, done) => checkpoints.remove(name, done),
+      rename: (from, to, done) => checkpoints.rename(from, to, done),
     };
   }
 

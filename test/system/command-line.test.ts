@@ -89,7 +89,7 @@ describe('a damaged log', () => {
     // Any one key may be cut in two by a sector mark.
     const at = bytes.lastIndexOf('damaged/');
     expect(at).toBeGreaterThan(0);
-    // What was behind is gone: neither the log nor, perhaps, the image holds it.
+    // What was behind is gone: neither the log nor, perhaps, the checkpoint holds it.
     writeFileSync(path, bytes.subarray(0, at));
     const { status, stderr, stdout } = lockstep(...member.args);
     const said = stderr + stdout;

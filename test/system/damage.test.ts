@@ -11,7 +11,7 @@ import { until } from '../support/until.ts';
 
 const RUNS = rounds(4, 200);
 const SEED = Number(process.env.LOCKSTEP_SEED ?? 1);
-const tuning = { snapshotChunkBytes: 8192, imageSyncMs: 200, hashCheckEntries: 20 };
+const tuning = { snapshotChunkBytes: 8192, checkpointSyncMs: 200, hashCheckEntries: 20 };
 const root = mkdtempSync(join(tmpdir(), 'lockstep-damage-'));
 const template = join(root, 'template');
 const acknowledged: string[] = [];
@@ -51,7 +51,7 @@ function names(prefix: string, count: number): string[] {
 }
 
 /**
- * Data directories of three members, copied as they ran: half of the writes are in the images, the
+ * Data directories of three members, copied as they ran: half of the writes are in the checkpoints, the
  * other half in the logs only, and the last ones are not on member 3, which was cut off.
  */
 beforeAll(async () => {
@@ -63,8 +63,8 @@ beforeAll(async () => {
   await first.close();
   const second = new DamageCluster(first.root, random, {
     ...tuning,
-    imageFlushMs: 1_000_000,
-    imageFlushBytes: 1 << 30,
+    checkpointFlushMs: 1_000_000,
+    checkpointFlushBytes: 1 << 30,
   });
   for (const id of IDS) await second.start(id);
   await elected(second);
@@ -162,14 +162,14 @@ describe('files damaged at random places', { timeout: 360_000 + RUNS * 20_000 },
     score.print();
   });
 
-  it('the image: repaired or refused, nothing lost', async () => {
+  it('the checkpoint: repaired or refused, nothing lost', async () => {
     const random = seededRandom(SEED + 1);
-    const score = new Score('image');
+    const score = new Score('checkpoint');
     for (let run = 0; run < RUNS; run++) {
       const cluster = copy(random);
       const id = 1 + (random.u32() % 3);
       const done = damageSomewhere(join(cluster.path(id), 'images'), random);
-      const what = `image run ${run}, member ${id}, ${done}`;
+      const what = `checkpoint run ${run}, member ${id}, ${done}`;
       const others = IDS.filter((other) => other !== id);
       const [member] = await Promise.all([id, ...others].map((each) => cluster.start(each)));
       await check(cluster, what);
@@ -217,7 +217,7 @@ async function judgeLog(
   expect(health, `${what}: rot is not taken for a torn write`).not.toBe('torn');
   if (health === 'clean') return 'hit what nobody reads';
   const isTrusted = member.firstHealth === 'ok';
-  if (isTrusted) return 'repaired alone, from image and log';
+  if (isTrusted) return 'repaired alone, from checkpoint and log';
   // It neither leads nor makes a leader: the other has not got everything.
   await new Promise((resolve) => setTimeout(resolve, 700));
   const { replica } = member;
@@ -237,8 +237,8 @@ async function judgeLog(
 }
 
 /**
- * Damages one chunk of the stream, or a record on its way into the image. Not the files of an open
- * image: LevelDB may end the process then, and what it wrote is looked at when it starts.
+ * Damages one chunk of the stream, or a record on its way into the checkpoint. Not the files of an open
+ * checkpoint: LevelDB may end the process then, and what it wrote is looked at when it starts.
  */
 class SnapshotHit {
   done = '';
@@ -281,9 +281,9 @@ class SnapshotHit {
     return changes.map((change) => (change === hit ? { ...change, value } : change));
   }
 
-  readonly wrapImages = (images: CheckpointDirectory): CheckpointDirectory => ({
+  readonly wrapCheckpoints = (checkpoints: CheckpointDirectory): CheckpointDirectory => ({
     open: (name, create, done) =>
-      images.open(name, create, (error, store) => {
+      checkpoints.open(name, create, (error, store) => {
         if (error === undefined && create) {
           const { write: writeBatch } = store;
           store.write = (batch, sync, written) => {
@@ -294,7 +294,7 @@ class SnapshotHit {
         }
         done(error, store);
       }),
-    remove: (name, done) => images.remove(name, done),
-    rename: (from, to, done) => images.rename(from, to, done),
+    remove: (name, done) => checkpoints.remove(name, done),
+    rename: (from, to, done) => checkpoints.rename(from, to, done),
   });
 }

@@ -32,7 +32,7 @@ let nowMs = 0;
 
 /** A member as it is while the cluster still has one of an older release: at its level. */
 function open(build: Build, { version, featureLevel }: Release) {
-  const image = { set() {} };
+  const checkpoint = { set() {} };
   const bootstrap = {
     clusterId: 1n,
     members: [{ id: 1, name: 'n1', etcdId: 1n, peerAddress: '127.0.0.1:2380' }],
@@ -40,7 +40,11 @@ function open(build: Build, { version, featureLevel }: Release) {
     electionTimeoutMs: 1_000_000_000,
   };
   const extensions = [build.redis.redisExtension];
-  const machine = build.stateMachine.createStateMachine({ extensions, image, bootstrap });
+  const machine = build.stateMachine.createStateMachine({
+    extensions,
+    image: checkpoint,
+    bootstrap,
+  });
   const hello = helloOf(build, version, featureLevel, 1);
   const scheduler = { post() {} };
   const ports = { clock, scheduler, hello, incarnation: 1 };

@@ -102,7 +102,7 @@ describe('a majority is lost for ever', () => {
       setTimeout(() => killed.kill('SIGKILL'), ms);
       await gone;
       if (identity() !== before) continue;
-      // Still the member that it was: its own log and image are untouched.
+      // Still the member that it was: its own log and checkpoint are untouched.
       const { stdout } = recover();
       expect(stdout).toContain('nothing was changed');
     }

@@ -137,7 +137,7 @@ describe('doctor sees what no member can', () => {
     // Release 0.2.0, which reports 0.1.0, may give the hash of a half-applied entry.
     [['mixed-versions'], 4, () => healthy('n2', { version: '0.1.0', stateHash: 'bb' })],
     [[], 0, () => healthy('n2', { version: '0.2.0+dev', featureLevel: 2 })],
-    [[], 0, () => healthy('n2', { health: 'image is being replaced', stateHash: 'bb' })],
+    [[], 0, () => healthy('n2', { health: 'checkpoint is being replaced', stateHash: 'bb' })],
     [['different-clusters'], 1, () => healthy('n2', { clusterId: 'c2', stateHash: 'bb' })],
     [['mixed-versions'], 4, () => healthy('n2', { version: '0.4.0' })],
     [['clock-skew'], 4, () => healthy('n2', {}, -3_600_000)],

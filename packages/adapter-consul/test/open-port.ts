@@ -29,11 +29,15 @@ export function apply(replica: LocalReplica, command: Uint8Array): Promise<unkno
 }
 
 export async function openReplica(clock: Clock, featureLevel = 3): Promise<LocalReplica> {
-  const image = new LocalCheckpoint();
+  const checkpoint = new LocalCheckpoint();
   const members = [{ id: 1, name: 'n1', etcdId: 1n, peerAddress: '127.0.0.1:2380' }];
   const bootstrap = { clusterId: 1n, members, options: {} };
-  const stateMachine = createStateMachine({ extensions: [consulExtension], image, bootstrap });
-  const replica = createLocalReplica({ stateMachine, clock, scheduler, image });
+  const stateMachine = createStateMachine({
+    extensions: [consulExtension],
+    image: checkpoint,
+    bootstrap,
+  });
+  const replica = createLocalReplica({ stateMachine, clock, scheduler, checkpoint });
   onTestFinished(() => replica.close());
   await apply(replica, encodeRaiseFeatureLevel(featureLevel));
   return replica;

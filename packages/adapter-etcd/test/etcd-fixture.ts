@@ -91,10 +91,10 @@ export class EtcdFixture {
       isAlone?: boolean;
     } = {},
   ): Promise<EtcdFixture> {
-    const image = new LocalCheckpoint();
+    const checkpoint = new LocalCheckpoint();
     const stateMachine = createStateMachine({
       extensions: [etcdExtension],
-      image,
+      image: checkpoint,
       bootstrap: {
         clusterId: 0x1234567890abcdefn,
         members: [{ id: 1, name: 'n1', etcdId: 0xfeedn, peerAddress: '127.0.0.1:2380' }],
@@ -114,12 +114,12 @@ export class EtcdFixture {
       dataDirectory: '00000000-0000-4000-8000-000000000001',
       addresses: { etcd: address },
     });
-    const replica = createLocalReplica({ stateMachine, image, hello, ...ports });
+    const replica = createLocalReplica({ stateMachine, checkpoint, hello, ...ports });
     if (options.isAlone) replica.setContact(false);
     return new Promise((resolve, reject) => {
       startEtcdServer({ replica, ports, ...transport, ...options, address }, (error, handle) => {
         if (error !== undefined) reject(error);
-        else resolve(new EtcdFixture(image, replica, handle!, clock));
+        else resolve(new EtcdFixture(checkpoint, replica, handle!, clock));
       });
     });
   }

@@ -224,7 +224,7 @@ describe('streams', () => {
   });
 
   it('end in an error line with the HTTP status when nothing was streamed before', async () => {
-    const view = vi.spyOn(server.replica, 'viewImage');
+    const view = vi.spyOn(server.replica, 'viewCheckpoint');
     view.mockImplementationOnce((done) => done(new LockstepError('STOPPING'), undefined as never));
     const response = await request('/v3/maintenance/snapshot', {});
     expect(response.status).toBe(503);

@@ -27,14 +27,14 @@ async function close(): Promise<void> {
 
 /** Also raises the feature level. */
 async function reload(): Promise<void> {
-  const { image, replica } = server;
+  const { checkpoint, replica } = server;
   const options = {
     extensions: [redisExtension],
     image: new LocalCheckpoint(),
     bootstrap: BOOTSTRAP,
   };
   const machine = createStateMachine(options);
-  for (const { key, value } of image.records()) machine.load(fromByteString(key), value);
+  for (const { key, value } of checkpoint.records()) machine.load(fromByteString(key), value);
   machine.loaded();
   expect(machine.stateHash()).toBe(replica.state.stateHash());
   await close();

@@ -99,7 +99,8 @@ describe('the parts in the state', () => {
       bootstrap: BOOTSTRAP,
     };
     const machine = createStateMachine(options);
-    for (const { key, value } of server.image.records()) machine.load(fromByteString(key), value);
+    for (const { key, value } of server.checkpoint.records())
+      machine.load(fromByteString(key), value);
     machine.loaded();
     const reloaded = await connected({}, machine);
     await submitted(reloaded.server.replica, last!);

@@ -36,7 +36,7 @@ export interface OpenServer {
   readonly port: number;
   readonly replica: LocalReplica;
   readonly clock: ManualClock;
-  readonly image: LocalCheckpoint;
+  readonly checkpoint: LocalCheckpoint;
   readonly handle: RedisServerHandle;
   readonly forwarder: RedisProxy | undefined;
   close(): Promise<void>;
@@ -50,11 +50,12 @@ export function openServer(
   softwareLevel = featureLevel,
   changes: Partial<Bootstrap> = {},
 ): Promise<OpenServer> {
-  const image = new LocalCheckpoint();
+  const checkpoint = new LocalCheckpoint();
   const clock = sharedClock ?? new ManualClock();
   const extensions = [redisExtension];
   const stateMachine =
-    loaded ?? createStateMachine({ extensions, image, bootstrap: { ...BOOTSTRAP, ...changes } });
+    loaded ??
+    createStateMachine({ extensions, image: checkpoint, bootstrap: { ...BOOTSTRAP, ...changes } });
   const incarnation = loaded === undefined ? 1 : 2;
   const hello = encodeHello({
     member: 1,
@@ -66,7 +67,7 @@ export function openServer(
     addresses: {},
   });
   const ports = { clock, scheduler: nodeScheduler, isFair };
-  const replica = createLocalReplica({ stateMachine, image, hello, incarnation, ...ports });
+  const replica = createLocalReplica({ stateMachine, checkpoint, hello, incarnation, ...ports });
   replica.submit(encodeRaiseFeatureLevel(featureLevel));
   replica.step();
   const forwarder = forwards ? new RedisProxy(replica) : undefined;
@@ -83,7 +84,7 @@ export function openServer(
         handle: server,
         replica,
         clock,
-        image,
+        checkpoint,
         forwarder,
         close: () => closeServer(server, replica),
       });

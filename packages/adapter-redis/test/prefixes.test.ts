@@ -117,14 +117,14 @@ async function loopsMax(server: OpenServer, client: RawClient, pattern: string):
   return low;
 }
 
-async function reloaded({ image }: OpenServer): Promise<RawClient> {
+async function reloaded({ checkpoint }: OpenServer): Promise<RawClient> {
   const extensions = [redisExtension];
   const machine = createStateMachine({
     extensions,
     image: new LocalCheckpoint(),
     bootstrap: BOOTSTRAP,
   });
-  for (const { key, value } of image.records()) machine.load(fromByteString(key), value);
+  for (const { key, value } of checkpoint.records()) machine.load(fromByteString(key), value);
   machine.loaded();
   const server = await openServer({}, machine);
   onTestFinished(() => server.close());

@@ -107,7 +107,7 @@ describe('glob patterns', () => {
 });
 
 describe('stored values', () => {
-  it('survive the image', () => {
+  it('survive the checkpoint', () => {
     fc.assert(
       fc.property(bytes, fc.option(fc.nat(), { nil: undefined }), (text, deadline) => {
         const absolute = deadline === undefined ? {} : { absolute: { wallMs: 1.8e12, deadline } };

@@ -7,7 +7,7 @@ import { connected } from './connected.ts';
 import { BOOTSTRAP, openServer } from './open-server.ts';
 import { RawClient } from './raw-client.ts';
 
-describe('a member reloaded from its image', () => {
+describe('a member reloaded from its checkpoint', () => {
   it('gives the same replies', async () => {
     const server = await openServer();
     const client = await RawClient.open(server.port);
@@ -79,7 +79,8 @@ describe('a member reloaded from its image', () => {
       image: new LocalCheckpoint(),
       bootstrap: BOOTSTRAP,
     });
-    for (const { key, value } of server.image.records()) reloaded.load(fromByteString(key), value);
+    for (const { key, value } of server.checkpoint.records())
+      reloaded.load(fromByteString(key), value);
     reloaded.loaded();
     expect(reloaded.stateHash()).toBe(server.replica.state.stateHash());
     expect(reloaded.liveBytes).toBe(server.replica.state.liveBytes);

@@ -36,9 +36,14 @@ it('applies level 6 as 0.6.0 does, and loads the count that this stores', async 
   expect(await copy()).toContain('Bad data format');
   for (const id of ['2-1', '3-1']) await client.call('XADD', 's', id, 'a', 'b');
   expect(await client.call('XINFO', 'STREAM', 's')).toContain(':9007199254740992\r\n');
-  const image = { set: () => {} };
-  const machine = createStateMachine({ extensions: [redisExtension], image, bootstrap: BOOTSTRAP });
-  for (const { key, value } of server.image.records()) machine.load(fromByteString(key), value);
+  const checkpoint = { set: () => {} };
+  const machine = createStateMachine({
+    extensions: [redisExtension],
+    image: checkpoint,
+    bootstrap: BOOTSTRAP,
+  });
+  for (const { key, value } of server.checkpoint.records())
+    machine.load(fromByteString(key), value);
   machine.loaded();
   expect(machine.stateHash()).toBe(server.replica.state.stateHash());
 });

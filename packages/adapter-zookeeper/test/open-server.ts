@@ -21,14 +21,14 @@ export function openServer(
   options: Partial<ZookeeperServerOptions> = {},
   heldLevel?: number,
 ): Promise<OpenServer> {
-  const image = new LocalCheckpoint();
+  const checkpoint = new LocalCheckpoint();
   const extensions = [zookeeperExtension];
-  const stateMachine = createStateMachine({ extensions, image, bootstrap: BOOTSTRAP });
+  const stateMachine = createStateMachine({ extensions, image: checkpoint, bootstrap: BOOTSTRAP });
   const replica = createLocalReplica({
     stateMachine,
     clock: nodeClock,
     scheduler: nodeScheduler,
-    image,
+    checkpoint,
     hello: hello(heldLevel),
   });
   const given = { replica, clock: nodeClock, random: nodeRandom, address: '127.0.0.1:0' };

@@ -25,7 +25,7 @@ function dump(state: StateReader, path = '/'): unknown[] {
 }
 
 test.each([1, 2, 3, 4, 5])(
-  'a machine loaded from its image has the same tree (seed %i)',
+  'a machine loaded from its checkpoint has the same tree (seed %i)',
   (seed) => {
     const world = new ServerWorld();
     const clients = [world.connect(), world.connect(), world.connect()];
@@ -49,13 +49,13 @@ test.each([1, 2, 3, 4, 5])(
     clients[1]!.send(OpCode.CloseSession);
     clients[1]!.take();
     clients[2]!.ask(OpCode.SetAcl, body.setAcl('/', [{ perms: 7, scheme: 'world', id: 'anyone' }]));
-    const { machine, image } = world;
+    const { machine, checkpoint } = world;
     const loaded = createStateMachine({
       extensions: [zookeeperExtension],
       image: new LocalCheckpoint(),
       bootstrap: BOOTSTRAP,
     });
-    for (const { key, value } of image.records()) loaded.load(fromByteString(key), value);
+    for (const { key, value } of checkpoint.records()) loaded.load(fromByteString(key), value);
     loaded.loaded();
     expect(loaded.stateHash()).toBe(machine.stateHash());
     const nodes = dump(machine, '/root').length;

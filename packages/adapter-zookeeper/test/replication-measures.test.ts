@@ -105,10 +105,10 @@ test('the leader counts sessions that move', () => {
   expect([leader, follower].map((one) => measured(one).revalidate_count)).toEqual([1, 0]);
 });
 
-test('last_snapshot tells what the image holds durably', () => {
+test('last_snapshot tells what the checkpoint holds durably', () => {
   const { zxid } = write();
   expect(command('lsnp')).toMatchObject({ zxid: 'ffffffffffffffff', timestamp: -1 });
-  world.time.until('the image is synced', () => command('lsnp').timestamp !== -1);
+  world.time.until('the checkpoint is synced', () => command('lsnp').timestamp !== -1);
   const timestamp = Math.floor(world.time.wallMs() / 1000);
   write();
   expect(command('last_snapshot')).toMatchObject({ zxid: zxid.toString(16), timestamp });

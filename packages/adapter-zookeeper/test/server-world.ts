@@ -44,7 +44,7 @@ class CountingRandom implements Random {
 /** A server over a local replica in virtual time, with clients on memory wires. */
 export class ServerWorld implements Host {
   readonly time = new VirtualTime();
-  readonly image = new LocalCheckpoint();
+  readonly checkpoint = new LocalCheckpoint();
   readonly machine: StateMachine;
   readonly replica: LocalReplica;
   readonly server: Server;
@@ -55,14 +55,14 @@ export class ServerWorld implements Host {
     isFair = true,
   ) {
     const bootstrap = { ...BOOTSTRAP, options: clusterOptions };
-    const { image } = this;
+    const { checkpoint } = this;
     const extensions = [zookeeperExtension];
-    this.machine = createStateMachine({ extensions, image, bootstrap });
+    this.machine = createStateMachine({ extensions, image: checkpoint, bootstrap });
     this.replica = createLocalReplica({
       stateMachine: this.machine,
       clock: this.time,
       scheduler: this.time,
-      image,
+      checkpoint,
       hello: hello(),
       isFair,
     });

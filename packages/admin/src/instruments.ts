@@ -37,7 +37,7 @@ export class Instruments {
   labelOf: (peer: MemberId) => string = String;
   /** Also called with each measurement. */
   onLogSync: (seconds: number) => void = () => {};
-  onImageCommit: (seconds: number) => void = () => {};
+  onCheckpointCommit: (seconds: number) => void = () => {};
   /** Slow log writes since the last fast one. */
   slowSyncs = 0;
   /** An entry lasts until the peer is connected again. */
@@ -110,9 +110,9 @@ export class Instruments {
     this.onLogSync(seconds);
   }
 
-  imageCommitted(seconds: number): void {
+  checkpointCommitted(seconds: number): void {
     this.#checkpointCommit.observe(seconds);
-    this.onImageCommit(seconds);
+    this.onCheckpointCommit(seconds);
   }
 
   /** `taken` is false if the peer had no socket or its socket was full. */

@@ -18,7 +18,7 @@ export function sendSnapshot(
   const record = auditOf(request, audit);
   const reason = reasonOf(new URLSearchParams(request.url?.replace(/^[^?]*/, '')).get('reason'));
   const send = (): void =>
-    replica.viewImage((error, view) => {
+    replica.viewCheckpoint((error, view) => {
       if (error !== undefined) {
         reply(503, { error: error.message, hint: error.hint });
         return;

@@ -151,8 +151,8 @@ describe('closing clients', () => {
 
 describe('alarms about load', () => {
   const hold = (client: Client, workMs: number) => () => {
-    client.held(0);
-    client.released(900);
+    client.flowThrottled(0);
+    client.flowResumed(900);
     client.workMs += workMs;
   };
 

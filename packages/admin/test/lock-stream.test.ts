@@ -78,7 +78,6 @@ it.each([
   const next = await LockStreamClient.open(port, '', client);
   expect([next.resumed, next.table.has('plain busy')]).toEqual([false, true]);
   expect((await get('lock?protocol=plain&name=stuck')).history).toMatchObject([{ by: 'ops' }]);
-  expect(monitor.log.history(0, 'stuck')).toMatchObject([{ kind: { by: 'ops' } }]);
   expect((await get('lock?protocol=plain&name=busy')).history.length).toBeLessThanOrEqual(100);
 });
 
@@ -114,18 +113,4 @@ it('shows one row for a lock that another adapter represents', async () => {
 it('lists the locks of an adapter that has only listLocks', async () => {
   const lock = { protocol: 'old', name: 'öld', holder: 'mé', token: 7, waiters: 0 };
   expect((await get('locks')).locks).toEqual([lock]);
-});
-
-it('keeps the history that programs for 0.5.0 read from the log', () => {
-  const { log } = monitor;
-  log.revision = 5;
-  for (const key of ['one', 'two']) plain.grant(key);
-  log.revision = 6;
-  plain.observer.reset((key) => key === 'one', { kind: 'forced' });
-  log.removedAll(0, (key) => key === 'two', { kind: 'expired' });
-  const grant = { kind: 'granted', owner: 'a', position: 5 };
-  expect(log.history(0, 'one')).toMatchObject([{ kind: { kind: 'forced' }, position: 6 }, grant]);
-  expect(log.history(0, 'two')).toMatchObject([{ kind: { kind: 'expired' } }, grant]);
-  expect(log.recent.eventsOf(0, 'one', 9)).toMatchObject([grant]);
-  expect(log.history(1, 'one')).toEqual([]);
 });

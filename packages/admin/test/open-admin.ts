@@ -17,11 +17,15 @@ export interface OpenAdmin {
 
 /** The admin listener on a real socket over a local replica of one member, n1. */
 export async function openAdmin(more: Partial<AdminOptions> = {}): Promise<OpenAdmin> {
-  const image = new LocalCheckpoint();
+  const checkpoint = new LocalCheckpoint();
   const members = [{ id: 1, name: 'n1', etcdId: 1n, peerAddress: '127.0.0.1:2380' }];
   const bootstrap = { clusterId: 1n, members, options: {} };
-  const stateMachine = createStateMachine({ extensions: [tenantsExtension], image, bootstrap });
-  const replica = createLocalReplica({ stateMachine, image, clock, scheduler });
+  const stateMachine = createStateMachine({
+    extensions: [tenantsExtension],
+    image: checkpoint,
+    bootstrap,
+  });
+  const replica = createLocalReplica({ stateMachine, checkpoint, clock, scheduler });
   const where = { version: '0', host: '127.0.0.1', port: 0, ports: { clock, random } };
   const options = { ...where, replica, metrics: new Metrics(replica), locks: () => [], ...more };
   const admin = await new Promise<Admin>((resolve, reject) =>

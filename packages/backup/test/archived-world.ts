@@ -178,7 +178,7 @@ export class ArchivedWorld {
 /** The log is compacted above 50 entries, and kept for the backup up to 200. */
 export const SHORT_LOG: WorldOptions = {
   wal: true,
-  tuning: { logEntriesMax: 50, logEntriesTrailing: 5, imageSyncMs: 200 },
+  tuning: { logEntriesMax: 50, logEntriesTrailing: 5, checkpointSyncMs: 200 },
 };
 export const FULL = new Error('the disk is full');
 

@@ -50,8 +50,8 @@ test("the memory for an encrypted snapshot does not grow with the store's size",
       }),
   });
   const cluster = new ArchivedWorld({ members: 1 }, ({ replica }) => {
-    const open = replica.viewImage.bind(replica);
-    replica.viewImage = (done) => open((error, view) => done(error, enlarged(view)));
+    const open = replica.viewCheckpoint.bind(replica);
+    replica.viewCheckpoint = (done) => open((error, view) => done(error, enlarged(view)));
     return { target, encryption };
   });
   cluster.world.elect();

@@ -20,11 +20,6 @@ export interface ConnectOptions {
   readonly timeout?: number | undefined;
   /** How long a hold is still renewed after its holder was asked to stop. Default: 5,000. */
   readonly grace?: number | undefined;
-  /**
-   * As in 0.6: a close or a step-down fires the `signal` of `withLock` at once, and work that
-   * returns afterwards still succeeds. Default: false.
-   */
-  readonly signalOnStop?: boolean | undefined;
 }
 
 /** PEM contents, not file names. */

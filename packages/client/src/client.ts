@@ -19,7 +19,7 @@ import type {
   Status,
   WriteOptions,
 } from './api.ts';
-import { checkFlag, checkMs, checkName, checkOptions } from './arguments.ts';
+import { checkMs, checkName, checkOptions } from './arguments.ts';
 import { clock } from './async/clock.ts';
 import { Limiter } from './async/limiter.ts';
 import { type Signal, Trigger } from './async/trigger.ts';
@@ -98,14 +98,13 @@ export async function connectThrough(
 
 class EtcdClient implements Client {
   readonly #context: QueueContext;
-  readonly #workKind: Kind;
   /** Cancels reads and writes of keys. They end last: work that is finishing may need them. */
   readonly #reads: Context['closers'] = new Set();
   #isClosed = false;
   #probing: Promise<void> | undefined;
   #closing: Promise<void> | undefined;
 
-  constructor(connection: Connection, { grace, signalOnStop }: ConnectOptions) {
+  constructor(connection: Connection, { grace }: ConnectOptions) {
     const context: Context = {
       connection,
       renewals: new Renewals(connection),
@@ -116,7 +115,6 @@ class EtcdClient implements Client {
       unreleased: new Set(),
     };
     this.#context = { ...context, leases: new LeasePool(context), places: new Map() };
-    this.#workKind = checkFlag('signalOnStop', signalOnStop ?? false) ? 'term' : 'work';
   }
 
   async lock(name: string, options: LockOptions = {}): Promise<KeyHold> {
@@ -140,7 +138,7 @@ class EtcdClient implements Client {
     ...rest: WorkArguments<LockOptions, Work<T>>
   ): Promise<T> {
     const [options, work] = optionsAndWork(rest);
-    const hold = await this.#hold(KeyHold, lockClaim(names, options), options, this.#workKind);
+    const hold = await this.#hold(KeyHold, lockClaim(names, options), options, 'work');
     return await hold.run(work);
   }
 
@@ -151,7 +149,7 @@ class EtcdClient implements Client {
   ): Promise<T> {
     const [options, work] = optionsAndWork(rest);
     const claim = semaphoreClaim(name, permits, options);
-    return (await this.#hold(KeyHold, claim, options, this.#workKind)).run(work);
+    return (await this.#hold(KeyHold, claim, options, 'work')).run(work);
   }
 
   async semaphore(name: string, permits: number, options: LockOptions = {}): Promise<Hold> {

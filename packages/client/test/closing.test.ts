@@ -11,13 +11,13 @@ describe.each([
   ['closed', (client: Client) => client.close()],
   ['step-down', (client: Client) => client.requestStepDown('step-down')],
 ])('asked to stop (%s)', (name, stop) => {
-  it.each([false, true])('work can read, write and succeed (signalOnStop: %s)', async (early) => {
-    const client = await member.connect({ ...PATIENT, signalOnStop: early });
+  it('work can read, write and succeed', async () => {
+    const client = await member.connect(PATIENT);
     const result = await client.withLock(name, LONG, async (hold) => {
       const reading = client.get('nothing');
       void stop(client);
       await Promise.all([reading, aborted(hold.stopping)]);
-      expect(hold.signal.aborted).toBe(early);
+      expect(hold.signal.aborted).toBe(false);
       await hold.commit([{ put: 'paid', value: name }]);
       return new FencedResource(name, new MemoryFenceStore()).guard(hold, () => client.get('paid'));
     });

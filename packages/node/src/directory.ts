@@ -87,7 +87,7 @@ export async function openDirectory(
       // Opening a log also syncs the names in `stage`.
       const empty = await openLog(new NodeFileSystem(stage), next, false, handlers);
       await promisify(empty.close.bind(empty))();
-      const to = { cluster, formation, log: LOG, image: SNAPSHOT };
+      const to = { cluster, formation, log: LOG, checkpoint: SNAPSHOT };
       await promisify(identity.forceNewCluster.bind(identity))(to);
       await finishRecovery(next);
     };

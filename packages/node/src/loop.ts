@@ -206,7 +206,7 @@ export class Loop implements NetworkHandler {
   #forward({ batch, data }: SentBatch): void {
     const { role, leader } = this.raft;
     if (role === 'leader') this.#intake.offer(batch, data);
-    else this.#peers.post(leader, { kind: 'gossip', door: 'batch', payload: data });
+    else this.#peers.post(leader, { kind: 'gossip', topic: 'batch', payload: data });
   }
 
   #resend(): void {

@@ -36,8 +36,8 @@ interface Member {
   applied: number;
   appliedTerm: number;
   configuration: Configuration;
-  /** What the image holds durably. */
-  image: SnapshotMeta;
+  /** What the checkpoint holds durably. */
+  checkpoint: SnapshotMeta;
   commit: number;
   term: number;
   reads: Map<number, number>;
@@ -86,7 +86,7 @@ export class Simulation {
       applied: 0,
       appliedTerm: 0,
       configuration: options.configuration,
-      image: { index: 0, term: 0, configuration: options.configuration },
+      checkpoint: { index: 0, term: 0, configuration: options.configuration },
       commit: 0,
       term: 0,
       reads: new Map(),
@@ -122,15 +122,18 @@ export class Simulation {
 
   start(member: Member): void {
     member.incarnation++;
-    const { image, log } = member;
-    // The image may be ahead of the log, or not of one line with it, when the crash came between.
-    if (log.term(image.index) !== image.term && image.index >= log.firstIndex() - 1) {
-      log.write(snapshotTask(image));
+    const { checkpoint, log } = member;
+    // The checkpoint may be ahead of the log, or not of one line with it, when the crash came between.
+    if (
+      log.term(checkpoint.index) !== checkpoint.term &&
+      checkpoint.index >= log.firstIndex() - 1
+    ) {
+      log.write(snapshotTask(checkpoint));
     }
-    log.setApplied(image.index, image.configuration);
-    member.applied = image.index;
-    member.appliedTerm = image.term;
-    member.configuration = image.configuration;
+    log.setApplied(checkpoint.index, checkpoint.configuration);
+    member.applied = checkpoint.index;
+    member.appliedTerm = checkpoint.term;
+    member.configuration = checkpoint.configuration;
     member.commit = 0;
     // A term that never reached the disk promised nothing and may be forgotten.
     member.term = log.initialState().hardState.term;
@@ -253,11 +256,11 @@ export class Simulation {
     this.process(member);
   }
 
-  /** Makes the image durable and perhaps cuts the log. */
+  /** Makes the checkpoint durable and perhaps cuts the log. */
   checkpoint(member: Member, compact: boolean): void {
     if (member.raft === undefined) return;
     const { applied, appliedTerm, configuration, log } = member;
-    member.image = { index: applied, term: appliedTerm, configuration };
+    member.checkpoint = { index: applied, term: appliedTerm, configuration };
     log.setApplied(applied, configuration);
     if (!compact || applied > log.lastIndex() || log.term(applied) !== appliedTerm) return;
     log.compact(applied);
@@ -415,7 +418,7 @@ export class Simulation {
     const usable = target.raft !== undefined && target.raft.role !== 'leader';
     if (usable && !failing && meta.index > target.applied) {
       target.unapplied = target.unapplied.filter(({ index }) => index > meta.index);
-      target.image = meta;
+      target.checkpoint = meta;
       target.applied = meta.index;
       target.appliedTerm = meta.term;
       target.configuration = meta.configuration;

@@ -69,7 +69,7 @@ export interface Replica {
    * Opens an immutable, key-ordered view of the checkpoint. It covers at least everything applied
    * so far, and ends at an entry boundary. The caller must close it.
    */
-  viewImage(done: (error: LockstepError | undefined, view: CheckpointSnapshot) => void): void;
+  viewCheckpoint(done: (error: LockstepError | undefined, view: CheckpointSnapshot) => void): void;
 
   /** Adds a subscriber to the ordered event stream; the returned function removes it. */
   subscribe(sink: EventSink): () => void;
@@ -191,7 +191,7 @@ export interface ReplicaStatus {
   readonly appliedIndex: Index;
   readonly revision: Revision;
   readonly logBytes: number;
-  readonly imageBytes: number;
+  readonly checkpointBytes: number;
   readonly pendingCommands: number;
   /** `ok`, or the problem, such as `damaged log` or `out of space`. */
   readonly health: 'ok' | string;
@@ -242,7 +242,7 @@ export interface ReplicaObserver {
   caughtUp(ms: number, votes: boolean): void;
   /** The event loop stalled. */
   paused(ms: number): void;
-  /** A checkpoint sync begins with the current state. `imageDurable` follows when it ends. */
-  imageCut(state: StateView): void;
-  imageDurable(wallMs: number): void;
+  /** A checkpoint sync begins with the current state. `checkpointDurable` follows when it ends. */
+  checkpointCut(state: StateView): void;
+  checkpointDurable(wallMs: number): void;
 }

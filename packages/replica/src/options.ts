@@ -20,11 +20,11 @@ import type { CreateEngine } from './engine.ts';
 /** What the data directory stores besides the log and checkpoints. */
 export interface MemberDirectory {
   /** Name of the active checkpoint. Undefined before the first. */
-  readonly image: string | undefined;
+  readonly checkpoint: string | undefined;
   /** Takes the next incarnation; durable before `done`. */
   nextIncarnation(done: (error: FileError | undefined, incarnation: Incarnation) => void): void;
   /** Activates another checkpoint, atomically and durably before `done`. */
-  switchImage(name: string, done: Done): void;
+  switchCheckpoint(name: string, done: Done): void;
 }
 
 /** The first log entry of a restored cluster. The member serves once that entry is applied. */
@@ -59,7 +59,7 @@ export interface ReplicaOptions {
   /** Default: `createRaft`. All members of a cluster must use the same engine. */
   readonly createEngine?: CreateEngine | undefined;
   readonly openLog: OpenLog;
-  readonly images: CheckpointDirectory;
+  readonly checkpoints: CheckpointDirectory;
   readonly directory: MemberDirectory;
   readonly createStateMachine: (checkpoint: CheckpointSink) => StateMachine;
   /** Encoded `hello` command that opens an incarnation. */
@@ -98,17 +98,17 @@ export interface ReplicaOptions {
 
 export interface Tuning {
   readonly tickMs: number;
-  readonly imageFlushMs: number;
+  readonly checkpointFlushMs: number;
   /** A growing checkpoint batch waits up to this many flush intervals. Default: 5. */
-  readonly imageFlushIntervalsMax?: number;
+  readonly checkpointFlushIntervalsMax?: number;
   /** Growth in one flush interval that makes a checkpoint batch wait. Default: any. */
   readonly flushGrowthBytes?: number;
   /** Entries that only renew leases wait this long for a checkpoint batch. 0: like the others. */
   readonly renewalsFlushMs?: number;
-  readonly imageFlushBytes: number;
-  readonly imageSyncMs: number;
-  readonly imageSyncBytes: number;
-  readonly imageBacklogBytesMax: number;
+  readonly checkpointFlushBytes: number;
+  readonly checkpointSyncMs: number;
+  readonly checkpointSyncBytes: number;
+  readonly checkpointBacklogBytesMax: number;
   /** The log is compacted when it exceeds either limit. */
   readonly logBytesMax: number;
   readonly logEntriesMax: number;
@@ -144,12 +144,12 @@ const MIB = 1024 * 1024;
 
 export const DEFAULT_TUNING: Tuning = {
   tickMs: 50,
-  imageFlushMs: 100,
+  checkpointFlushMs: 100,
   renewalsFlushMs: 60_000,
-  imageFlushBytes: 4 * 1024 * 1024,
-  imageSyncMs: 3000,
-  imageSyncBytes: 32 * 1024 * 1024,
-  imageBacklogBytesMax: 64 * 1024 * 1024,
+  checkpointFlushBytes: 4 * 1024 * 1024,
+  checkpointSyncMs: 3000,
+  checkpointSyncBytes: 32 * 1024 * 1024,
+  checkpointBacklogBytesMax: 64 * 1024 * 1024,
   logBytesMax: 64 * 1024 * 1024,
   logEntriesMax: 100_000,
   logEntriesTrailing: 10_000,

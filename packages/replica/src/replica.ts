@@ -96,10 +96,10 @@ export function openReplica(
     },
     space: (outOfSpace) => parts?.leaderHealth.space(outOfSpace),
     damaged: (damage) => parts?.scrubber.logDamaged(damage),
-    checkpointSyncing: () => parts && options.observer?.imageCut(parts.machine),
+    checkpointSyncing: () => parts && options.observer?.checkpointCut(parts.machine),
     checkpointWritten(durable) {
       if (parts === undefined) return;
-      if (durable !== undefined) options.observer?.imageDurable(options.clock.wallMs());
+      if (durable !== undefined) options.observer?.checkpointDurable(options.clock.wallMs());
       // A record written before the repair would discard the intact entries after the damage.
       if (durable !== undefined && parts.pausedFor === undefined) {
         parts.compaction.advance(durable, parts.snapshots.keepFrom);
@@ -157,7 +157,9 @@ class Member implements MemberReplica {
       hasWorkLeft: () => {
         const { machine, writer, settings } = parts;
         const isDue = machine.nextDeadline !== 0 && machine.nextDeadline <= machine.time + 1;
-        return isDue || machine.backgroundPending || writer.backlogBytes > settings.imageFlushBytes;
+        return (
+          isDue || machine.backgroundPending || writer.backlogBytes > settings.checkpointFlushBytes
+        );
       },
       isAlone: () => this.state.members().length <= 1,
       gossip: (name, payload) => parts.gossip(name, payload),
@@ -306,7 +308,7 @@ class Member implements MemberReplica {
     else this.#history.read(references, done);
   }
 
-  viewImage(done: CheckpointViewDone): void {
+  viewCheckpoint(done: CheckpointViewDone): void {
     if (this.#stopping) this.#later(() => done(new LockstepError('STOPPING'), NO_VIEW));
     else this.#views.open(done);
   }

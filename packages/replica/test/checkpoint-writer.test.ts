@@ -42,7 +42,7 @@ function writerOf(store: CheckpointStore, said: string[]): CheckpointWriter {
   });
 }
 
-describe('the position of an image', () => {
+describe('the position of a checkpoint', () => {
   const encoded = () => Buffer.from(encodePosition({ index: 300, term: 7, configuration }));
 
   it('is damaged, and not newer, whichever bit is flipped', () => {
@@ -61,7 +61,7 @@ describe('the position of an image', () => {
   });
 });
 
-describe('the image writer', () => {
+describe('the checkpoint writer', () => {
   it.each([
     { valueBytes: 100, expected: [500, 1000, 1200] },
     { valueBytes: 1024, expected: [500, 1000, 1200] },
@@ -97,7 +97,7 @@ describe('the image writer', () => {
     expect(said).toEqual(['drained']);
   });
 
-  it('lets a drain end when another image takes over in the middle of a write', () => {
+  it('lets a drain end when another checkpoint takes over in the middle of a write', () => {
     const { store, writes } = slowStore();
     const said: string[] = [];
     const writer = writerOf(store, said);

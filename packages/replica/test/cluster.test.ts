@@ -387,7 +387,7 @@ describe('a member alone', () => {
     expect(only.has('kept')).toBe(true);
   });
 
-  it('answers what waits when it is closed, and opens again from its image', () => {
+  it('answers what waits when it is closed, and opens again from its checkpoint', () => {
     const world = new World({ members: 1 });
     const only = world.elect();
     only.write('kept');

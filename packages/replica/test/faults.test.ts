@@ -5,7 +5,7 @@ import { type TestMember, World } from './test-world.ts';
 const tuning = {
   logEntriesMax: 60,
   logEntriesTrailing: 15,
-  imageSyncMs: 300,
+  checkpointSyncMs: 300,
   snapshotChunkBytes: 700,
   hashCheckEntries: 20,
 };

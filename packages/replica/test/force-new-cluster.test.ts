@@ -29,11 +29,11 @@ it("a recovery keeps a cut-off leader's last write, but does not count it as com
     cluster: '00000000000000dd',
     openFormerLog: openMemoryLog(time, leader.log),
     openLog: openMemoryLog(time, new MemoryLogContents()),
-    images: leader.images.mount(),
-    formerImage: leader.disk.image,
-    image: 'image-9',
-    createStateMachine: (image) =>
-      createStateMachine({ extensions: [journalExtension], image, bootstrap }),
+    checkpoints: leader.checkpoints.mount(),
+    formerCheckpoint: leader.disk.checkpoint,
+    checkpoint: 'image-9',
+    createStateMachine: (checkpoint) =>
+      createStateMachine({ extensions: [journalExtension], image: checkpoint, bootstrap }),
     bootstrap: onlyVoters(world.ids),
     clock: time,
     command(known) {

@@ -28,7 +28,7 @@ function remove({ files: { names } }: TestMember, paths: readonly string[]): voi
 
 /** Two members elect a leader and grant `lock` while the leader is paused. Both then lose power. */
 function grantedInLaterTerm(hasCheckpoint = false): Scene {
-  const tuning = { imageFlushMs: hasCheckpoint ? 20 : 1_000_000, imageSyncMs: 20 };
+  const tuning = { checkpointFlushMs: hasCheckpoint ? 20 : 1_000_000, checkpointSyncMs: 20 };
   const world = new World({ wal: true, tuning });
   const deposed = world.elect();
   world.time.advance(500);
@@ -136,7 +136,7 @@ describe('a member with a damaged log and no copy of its term', () => {
 describe('a member whose log lost the record that replaced its uncommitted entries', () => {
   it.each([{ lost: [] }, { lost: COPIES }])('never applies them, having lost $lost', ({ lost }) => {
     // The first checkpoint comes after the damage. The victim then gets it as a snapshot.
-    const world = new World({ wal: true, tuning: { imageFlushMs: 5000 } });
+    const world = new World({ wal: true, tuning: { checkpointFlushMs: 5000 } });
     const victim = world.elect();
     world.time.advance(500);
     world.isolate(victim);
@@ -164,7 +164,10 @@ describe('a member whose log lost the record that replaced its uncommitted entri
   it.each([0, 1, 8])(
     'does not restore them after its checkpoint, past %i lost records',
     (count) => {
-      const world = new World({ wal: true, tuning: { imageFlushMs: 20, imageSyncMs: 20 } });
+      const world = new World({
+        wal: true,
+        tuning: { checkpointFlushMs: 20, checkpointSyncMs: 20 },
+      });
       const victim = world.elect();
       world.time.advance(500);
       world.isolate(victim);
@@ -215,7 +218,7 @@ describe('a sole voter whose last record is damaged', () => {
   });
 
   it('stops when its log shows that the other voter was removed', () => {
-    const world = new World({ wal: true, members: 2, tuning: { imageFlushMs: 1_000_000 } });
+    const world = new World({ wal: true, members: 2, tuning: { checkpointFlushMs: 1_000_000 } });
     const only = world.elect();
     world.time.advance(1000);
     only.replica.submit(encodeRemoveMember(world.followers()[0]!.id));

@@ -33,7 +33,7 @@ describe('an idle cluster', () => {
   it('opens a view of the checkpoint, as for a backup, without that wait', () => {
     const { world, leader } = idle();
     const opened = vi.fn();
-    leader.replica.viewImage(opened);
+    leader.replica.viewCheckpoint(opened);
     world.time.advance(300);
     expect(opened).toHaveBeenCalledWith(undefined, expect.anything());
   });

@@ -7,10 +7,10 @@ import { VirtualTime } from './virtual-time.ts';
 
 function openLocal(manual = false) {
   const world = new VirtualTime();
-  const image = new LocalCheckpoint();
+  const checkpoint = new LocalCheckpoint();
   const machine = createStateMachine({
     extensions: [journalExtension],
-    image,
+    image: checkpoint,
     bootstrap: {
       clusterId: 1n,
       members: [{ id: 1, name: 'one', etcdId: 1n, peerAddress: '' }],
@@ -19,11 +19,11 @@ function openLocal(manual = false) {
     },
   });
   const ports = { clock: world, scheduler: world };
-  const replica = createLocalReplica({ stateMachine: machine, image, ...ports, manual });
+  const replica = createLocalReplica({ stateMachine: machine, checkpoint, ...ports, manual });
   const journal: string[] = [];
   replica.subscribe({
     transaction: ({ events }) => {
-      for (const event of events) if (event.kind === 'door') journal.push(String(event.payload));
+      for (const event of events) if (event.kind === 'adapter') journal.push(String(event.payload));
     },
     skipped: () => {},
   });

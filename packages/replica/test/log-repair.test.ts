@@ -2,8 +2,8 @@ import { describe, expect, it } from 'vitest';
 import { rounds } from '../../../test/support/rounds.ts';
 import { type TestMember, World, type WorldOptions } from './test-world.ts';
 
-/** Nothing reaches the image by itself: what the log lost is lost to this member. */
-const logOnly = { imageFlushMs: 1_000_000, imageFlushBytes: 1 << 30 };
+/** Nothing reaches the checkpoint by itself: what the log lost is lost to this member. */
+const logOnly = { checkpointFlushMs: 1_000_000, checkpointFlushBytes: 1 << 30 };
 
 function texts(first: number, last: number): string[] {
   const names: string[] = [];
@@ -67,8 +67,8 @@ describe('a log that is damaged in the middle', () => {
     expect(victim.skipped, 'no snapshot was needed').toEqual([]);
   });
 
-  it('needs nobody when the image holds what was lost', () => {
-    const world = written(20, { tuning: { imageFlushMs: 50 } });
+  it('needs nobody when the checkpoint holds what was lost', () => {
+    const world = written(20, { tuning: { checkpointFlushMs: 50 } });
     world.time.advance(500);
     const [victim, ...others] = world.followers();
     for (const member of others) world.kill(member);
@@ -96,9 +96,9 @@ describe('a log that is damaged in the middle', () => {
     const tuning = {
       logEntriesMax: 10,
       logEntriesTrailing: 5,
-      imageFlushMs: 100,
-      imageFlushBytes: 1 << 30,
-      imageSyncMs: 1_000_000,
+      checkpointFlushMs: 100,
+      checkpointFlushBytes: 1 << 30,
+      checkpointSyncMs: 1_000_000,
     };
     const world = written(30, { tuning });
     world.time.advance(500);
@@ -168,13 +168,18 @@ describe('a log that is damaged in the middle', () => {
   });
 
   it('is left to the leader when that only has the state', () => {
-    const tuning = { logEntriesMax: 30, logEntriesTrailing: 5, imageSyncMs: 100, imageFlushMs: 20 };
+    const tuning = {
+      logEntriesMax: 30,
+      logEntriesTrailing: 5,
+      checkpointSyncMs: 100,
+      checkpointFlushMs: 20,
+    };
     const world = written(10, { tuning });
     const victim = world.followers()[0]!;
     world.kill(victim);
     damage(victim, 'text-0010');
-    // Its image is lost as well: only then is the entry needed at all.
-    victim.images.images.clear();
+    // Its checkpoint is lost as well: only then is the entry needed at all.
+    victim.checkpoints.checkpoints.clear();
     for (const text of texts(11, 90)) {
       world.leader!.write(text);
       world.time.until(text, () => world.leader!.has(text));
@@ -185,7 +190,7 @@ describe('a log that is damaged in the middle', () => {
   });
 
   it('of a former leader does not keep a member without a checkpoint from campaigning', () => {
-    const world = written(10, { tuning: { imageFlushMs: 50 } });
+    const world = written(10, { tuning: { checkpointFlushMs: 50 } });
     const former = world.leader!;
     const [newest, behind] = world.followers() as [TestMember, TestMember];
     world.time.advance(500);
@@ -197,7 +202,7 @@ describe('a log that is damaged in the middle', () => {
       former.write(text);
       world.time.advance(20);
     }
-    newest.images.images.clear();
+    newest.checkpoints.checkpoints.clear();
     // Only an initial member can rebuild its state from its log.
     newest.joins = true;
     world.start(newest);
@@ -209,7 +214,7 @@ describe('a log that is damaged in the middle', () => {
     world.start(former);
     world.time.advance(500);
     expect(former.replica.status().health).toContain('are missing');
-    expect(newest.replica.status().health).toBe('image is being replaced');
+    expect(newest.replica.status().health).toBe('checkpoint is being replaced');
     expect(newest.replica.raft.leader).toBe(former.id);
     world.rejoin(behind);
     world.time.until('the cluster has recovered', () => behind.has('committed'));
@@ -259,8 +264,8 @@ describe('a log that is damaged in the middle', () => {
 });
 
 describe('a cluster of one member', () => {
-  it('starts when the image holds what the log lost, and refuses otherwise', () => {
-    const world = written(20, { members: 1, tuning: { imageFlushMs: 50 } });
+  it('starts when the checkpoint holds what the log lost, and refuses otherwise', () => {
+    const world = written(20, { members: 1, tuning: { checkpointFlushMs: 50 } });
     const only = world.member(1);
     world.time.advance(500);
     world.kill(only);

@@ -9,12 +9,12 @@ function copyDisk(world: World, member: TestMember): () => void {
   const { hardState, base, entries } = member.log;
   const log = { hardState, base, entries: [...entries] };
   const disk = { ...member.disk };
-  const records = new Map(member.images.images.get(disk.image!)!.records);
+  const records = new Map(member.checkpoints.checkpoints.get(disk.checkpoint!)!.records);
   return () => {
     world.kill(member);
     Object.assign(member.log, log);
     Object.assign(member.disk, disk);
-    member.images.images.get(disk.image!)!.records = records;
+    member.checkpoints.checkpoints.get(disk.checkpoint!)!.records = records;
   };
 }
 

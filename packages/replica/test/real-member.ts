@@ -79,12 +79,12 @@ export function open(
           clock: nodeClock,
           owner: directory,
         }),
-        images: new LevelCheckpointDirectory(join(path, 'images')),
+        checkpoints: new LevelCheckpointDirectory(join(path, 'images')),
         directory: memberDirectoryOf(directory),
-        createStateMachine: (image) =>
+        createStateMachine: (checkpoint) =>
           createStateMachine({
             extensions: [journalExtension, ...(options.extensions ?? [])],
-            image,
+            image: checkpoint,
             bootstrap: {
               clusterId: 0xeen,
               members: voters.map((member) => ({

@@ -20,13 +20,14 @@ it('a new checkpoint reports a write that failed in the background', async () =>
   const store = { write: (_changes, _sync, done) => done(BROKEN) } as CheckpointStore;
   const bootstrap = { clusterId: 1n, members: [], options: {} };
   const checkpoint = await BootstrapCheckpoint.begin({
-    images: {
+    checkpoints: {
       remove: (_, done) => done(undefined),
       open: (_name, _create, done) => done(undefined, store),
     } as CheckpointDirectory,
-    image: 'a',
+    checkpoint: 'a',
     clock,
-    createStateMachine: (image) => createStateMachine({ extensions: [], image, bootstrap }),
+    createStateMachine: (checkpoint) =>
+      createStateMachine({ extensions: [], image: checkpoint, bootstrap }),
   });
   checkpoint.command(encodeAdvanceRevision(5));
   flush();

@@ -30,7 +30,7 @@ it('a release does not give way to its own grant because an older request shares
   push(1, 3000, 0);
   queue.proposed(queue.next(3000), 1);
   const payload = { keyspace: { id: 1 }, key: 'k', names: ['me'], effect: 'put', areHolds: true };
-  const events = [{ kind: 'door', door: 'late-mark', payload }];
+  const events = [{ kind: 'adapter', protocol: 'late-mark', payload }];
   changes.record(state, { origin: 2, sequence: 1, events }, 3000);
   state.appliedIndex = 1;
 
@@ -92,7 +92,7 @@ it.each([
   push(1, 1, 3000, 3000);
   queue.proposed(queue.next(3000), 1);
   const payload = { keyspace: { id: 1 }, key: 'k', names: ['me'], areHolds: true };
-  const events = [{ kind: 'door', door: 'late-mark', payload }];
+  const events = [{ kind: 'adapter', protocol: 'late-mark', payload }];
   changes.record(state, { origin: 2, sequence: 1, events }, 3000);
   state.appliedIndex = 1;
 
@@ -115,7 +115,7 @@ it.each([
   for (const callerState of ['doubted', 'departed-in-fault']) {
     const { changes, state, queue } = setUp(() => 9000);
     const payload = { keyspace: { id: 1 }, key: 'k', names: ['me'], areHolds: true, isNew };
-    const events = [{ kind: 'door', door: 'late-mark', payload }];
+    const events = [{ kind: 'adapter', protocol: 'late-mark', payload }];
     changes.record(state, { origin: 2, sequence: 1, events }, 5000);
     const run = { origin: 2, incarnation: 1, first: 2, commands: [Uint8Array.of(1)] };
     queue.push(run, { earliestMs: 2000, latestMs: 2000, index: 0 }, 5100);
@@ -143,13 +143,13 @@ it.each([
 });
 
 function overwriteFrom(origin) {
-  const events = [{ kind: 'door', door: 'late-overwrites', payload: [1] }];
+  const events = [{ kind: 'adapter', protocol: 'late-overwrites', payload: [1] }];
   return (changes) => changes.record({ appliedIndex: 4 }, { origin, sequence: 1, events }, 3000);
 }
 
 function overwriteMany(changes) {
   const payload = Array.from({ length: 20_000 }, (_, at) => at);
-  const events = [{ kind: 'door', door: 'late-overwrites', payload }];
+  const events = [{ kind: 'adapter', protocol: 'late-overwrites', payload }];
   changes.record({ appliedIndex: 4 }, { origin: 3, sequence: 1, events }, 3000);
 }
 

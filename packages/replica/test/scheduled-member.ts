@@ -22,10 +22,10 @@ export function openMember(isFair = true) {
     decode: (reader) => reader.varint() / 1000,
     run: (_tx, ms) => work(ms),
   };
-  const image = new LocalCheckpoint();
+  const checkpoint = new LocalCheckpoint();
   const stateMachine = createStateMachine({
     extensions: [{ name: 'burn', keyspaces: [], procedures: [burn] }],
-    image,
+    image: checkpoint,
     bootstrap: {
       clusterId: 1n,
       members: [{ id: 1, name: 'one', etcdId: 1n, peerAddress: '' }],
@@ -34,7 +34,7 @@ export function openMember(isFair = true) {
     },
   });
   const clock = { monotonicMs: () => nowMs, wallMs: () => 0, setTimer: () => ({ cancel() {} }) };
-  const replica = createLocalReplica({ stateMachine, image, clock, scheduler: time, isFair });
+  const replica = createLocalReplica({ stateMachine, checkpoint, clock, scheduler: time, isFair });
 
   function connect(host = '10.0.0.1') {
     const client = replica.clients.connect({

@@ -4,7 +4,7 @@ import { type TestMember, World } from './test-world.ts';
 const tuning = {
   scrubBytesPerSecond: 1024 * 1024,
   scrubIntervalMs: 500,
-  imageSyncMs: 200,
+  checkpointSyncMs: 200,
 };
 
 function written(options: { wal?: boolean; members?: number; scrub?: object } = {}): World {
@@ -25,12 +25,12 @@ function damageSealed(member: TestMember): string {
   return first!;
 }
 
-function damageImage(member: TestMember): void {
-  const [image] = [...member.images.images.values()];
-  const [key, value] = [...image!.records].find(([name]) => name.length > 100)!;
+function damageCheckpoint(member: TestMember): void {
+  const [checkpoint] = [...member.checkpoints.checkpoints.values()];
+  const [key, value] = [...checkpoint!.records].find(([name]) => name.length > 100)!;
   const damaged = Uint8Array.from(value);
   damaged[damaged.length - 1]! ^= 1;
-  image!.records.set(key, damaged);
+  checkpoint!.records.set(key, damaged);
 }
 
 const scrubOf = (member: TestMember) => member.replica.status().scrub!;
@@ -64,34 +64,34 @@ describe('scrubbing', () => {
     }
   });
 
-  it('of the image: a follower fetches it anew, a leader hands over before', () => {
+  it('of the checkpoint: a follower fetches it anew, a leader hands over before', () => {
     const world = written();
     const { leader } = world;
     const follower = world.followers()[0]!;
     for (const victim of [follower, leader!]) {
-      damageImage(victim);
+      damageCheckpoint(victim);
       world.time.until('it is found', () => scrubOf(victim).damages === 1);
-      world.time.until('another image is in force', () =>
+      world.time.until('another checkpoint is in force', () =>
         victim.probes.includes('snapshot installed'),
       );
       expect(world.leader).not.toBe(victim);
       world.time.until('it is well again', () => victim.replica.status().health === 'ok');
-      expect(victim.probes).toContain('scrubbing found damage in the image');
+      expect(victim.probes).toContain('scrubbing found damage in the checkpoint');
       world.kill(victim);
       world.start(victim);
-      expect(victim.probes).not.toContain('image set aside');
+      expect(victim.probes).not.toContain('checkpoint set aside');
       world.elect();
     }
     const hashes = () => new Set(world.members.map((m) => m.replica.state.stateHash()));
     world.time.until('states are equal', () => hashes().size === 1);
   });
 
-  it('of the image of a single member: it goes on and says so', () => {
+  it('of the checkpoint of a single member: it goes on and says so', () => {
     const world = written({ members: 1 });
     const only = world.member(1);
-    damageImage(only);
+    damageCheckpoint(only);
     world.time.until('it is found', () => scrubOf(only).damages > 0);
-    expect(only.replica.status().health).toMatch(/^damaged image: checkpoint row of table/);
+    expect(only.replica.status().health).toMatch(/^damaged checkpoint: checkpoint row of table/);
     only.write('goes on');
     world.time.until('it does', () => only.has('goes on'));
   });

@@ -6,7 +6,7 @@ import { type TestMember, World } from './test-world.ts';
 const tuning = {
   logEntriesMax: 50,
   logEntriesTrailing: 10,
-  imageSyncMs: 200,
+  checkpointSyncMs: 200,
   snapshotChunkBytes: 512,
 };
 
@@ -16,7 +16,7 @@ function lagging(wal = false) {
   const leader = world.elect();
   const late = world.followers()[0]!;
   world.kill(late);
-  // More than the log keeps, with time for the image to be synced in between.
+  // More than the log keeps, with time for the checkpoint to be synced in between.
   for (let i = 0; i < 60; i++) {
     for (let j = 0; j < 3; j++) leader.write(`w${3 * i + j}`);
     world.time.advance(20);
@@ -132,15 +132,15 @@ describe('receiving and installing the state', () => {
         if (--left === 0) world.powerLoss(late);
       };
       late.files.before = step;
-      late.images.before = step;
-      // And a while beyond the installation: the log restarts, the former image goes.
+      late.checkpoints.before = step;
+      // And a while beyond the installation: the log restarts, the former checkpoint goes.
       let steps = 4000;
       while (late.life.alive && steps-- > 0) {
         world.time.step();
         if (isDone(late)) steps = Math.min(steps, 200);
       }
       late.files.before = undefined;
-      late.images.before = undefined;
+      late.checkpoints.before = undefined;
       const crashed = !late.life.alive;
       if (crashed) world.start(late);
       world.leader!.write(`after ${call}`);

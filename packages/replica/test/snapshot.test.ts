@@ -6,14 +6,14 @@ import { type TestMember, World } from './test-world.ts';
 const tuning = {
   logEntriesMax: 50,
   logEntriesTrailing: 10,
-  imageSyncMs: 200,
+  checkpointSyncMs: 200,
   snapshotChunkBytes: 512,
 };
 
 /** A cluster whose log has moved on while one follower was away. */
-function lagging(options: { cutWhileAway?: boolean; imageFlushBytes?: number } = {}) {
-  const { imageFlushBytes } = options;
-  const flush = imageFlushBytes === undefined ? {} : { imageFlushBytes };
+function lagging(options: { cutWhileAway?: boolean; checkpointFlushBytes?: number } = {}) {
+  const { checkpointFlushBytes } = options;
+  const flush = checkpointFlushBytes === undefined ? {} : { checkpointFlushBytes };
   const world = new World({ tuning: { ...tuning, ...flush } });
   const leader = world.elect();
   const late = world.followers()[0]!;
@@ -69,8 +69,8 @@ describe('a member that lags behind the log', () => {
     caughtUp(world, late, leader);
     expect(late.probes).toContain('snapshot installed');
     expect(late.has(`w${count - 1}`)).toBe(true);
-    expect(late.disk.image).toBe('image-2');
-    expect([...late.images.images.keys()]).toEqual(['image-2']);
+    expect(late.disk.checkpoint).toBe('image-2');
+    expect([...late.checkpoints.checkpoints.keys()]).toEqual(['image-2']);
     late.write('after');
     world.time.until('it writes', () => leader.has('after'));
     expect(late.outcome('after')).toBe('new after');
@@ -92,9 +92,9 @@ describe('a member that lags behind the log', () => {
   it('takes the position from inside the state when batches were being written', () => {
     // Batches follow each other, and their ends are told late: the view that is streamed is newer
     // than the last batch whose end the sender has seen.
-    const { world, leader, late } = lagging({ imageFlushBytes: 1 });
+    const { world, leader, late } = lagging({ checkpointFlushBytes: 1 });
     const slow = { post: (callback: () => void) => void world.time.setTimer(3, callback) };
-    Object.assign(leader.images, { scheduler: slow });
+    Object.assign(leader.checkpoints, { scheduler: slow });
     world.start(late);
     let count = 0;
     world.time.until('it installed', () => {
@@ -120,9 +120,10 @@ describe('a member that lags behind the log', () => {
     const trial = lagging();
     trial.world.start(trial.late);
     stepUntilStream(trial.world, trial.late);
-    const { image } = trial.late.disk;
+    const { checkpoint } = trial.late.disk;
     let switched = 0;
-    for (; trial.late.disk.image === image && switched < 1000; switched++) trial.world.time.step();
+    for (; trial.late.disk.checkpoint === checkpoint && switched < 1000; switched++)
+      trial.world.time.step();
     const around = [-4, -3, -2, -1, 0, 1, 2, 3, 4].map((offset) => switched + offset);
     for (const steps of [0, 3, 9, 20, 30, ...around]) {
       const { world, leader, late } = lagging();
@@ -135,7 +136,7 @@ describe('a member that lags behind the log', () => {
       caughtUp(world, late, leader);
       for (const mark of late.probes) probes.add(mark);
     }
-    // The window between the pointer to the new image and the log's restart was met.
+    // The window between the pointer to the new checkpoint and the log's restart was met.
     expect(probes).toContain('install finished at start');
   });
 
@@ -154,9 +155,9 @@ describe('a member that lags behind the log', () => {
   });
 });
 
-describe('a member whose image is damaged', () => {
-  /** The log no longer begins with entry 1, so it cannot replace the image. */
-  const tuning = { logEntriesMax: 1, logEntriesTrailing: 1, imageSyncMs: 100 };
+describe('a member whose checkpoint is damaged', () => {
+  /** The log no longer begins with entry 1, so it cannot replace the checkpoint. */
+  const tuning = { logEntriesMax: 1, logEntriesTrailing: 1, checkpointSyncMs: 100 };
 
   it.each([1, 3])('rebuilds it from a whole log, on all of %i members at once', (members) => {
     const world = new World({ members });
@@ -167,14 +168,14 @@ describe('a member whose image is damaged', () => {
     }
     for (const member of world.members) {
       world.kill(member);
-      const { records } = member.images.images.get('image-1')!;
+      const { records } = member.checkpoints.checkpoints.get('image-1')!;
       records.delete([...records.keys()].find((key) => key.endsWith('in the hole'))!);
     }
     for (const member of world.members) world.start(member);
     world.elect().write('new');
     world.time.until('writes go on', () => world.members.every((member) => member.has('new')));
     for (const member of world.members) {
-      expect(member.probes).toContain('image set aside');
+      expect(member.probes).toContain('checkpoint set aside');
       expect(['before', 'in the hole', 'after'].filter((text) => !member.has(text))).toEqual([]);
     }
   });
@@ -186,34 +187,37 @@ describe('a member whose image is damaged', () => {
     for (let i = 0; i < 20; i++) leader.write(`w${i}`);
     world.time.advance(500);
     world.kill(victim);
-    const image = victim.images.images.get('image-1')!;
-    const [key, value] = [...image.records].find(([name]) => name.length > 10)!;
+    const checkpoint = victim.checkpoints.checkpoints.get('image-1')!;
+    const [key, value] = [...checkpoint.records].find(([name]) => name.length > 10)!;
     const damaged = Uint8Array.from(value);
     damaged[damaged.length - 1]! ^= 1;
-    image.records.set(key, damaged);
+    checkpoint.records.set(key, damaged);
     world.start(victim);
-    expect(victim.probes).toContain('image set aside');
+    expect(victim.probes).toContain('checkpoint set aside');
     expect(victim.replica.serving).toBe(false);
-    expect(victim.replica.status().health).toBe('image is being replaced');
+    expect(victim.replica.status().health).toBe('checkpoint is being replaced');
     caughtUp(world, victim, leader);
     expect(victim.replica.status().health).toBe('ok');
-    expect([...victim.images.images.keys()].sort()).toEqual(['image-1-damaged', 'image-3']);
+    expect([...victim.checkpoints.checkpoints.keys()].sort()).toEqual([
+      'image-1-damaged',
+      'image-3',
+    ]);
   });
 
-  it('fetches the state as well when a crash came before an empty image was in force', () => {
+  it('fetches the state as well when a crash came before an empty checkpoint was in force', () => {
     const world = new World({ tuning });
     const leader = world.elect();
     const victim = world.followers()[0]!;
     for (let i = 0; i < 20; i++) leader.write(`w${i}`);
     world.time.advance(500);
     world.kill(victim);
-    const { images } = victim.images;
-    images.set('image-1-damaged', images.get('image-1')!);
-    images.delete('image-1');
+    const { checkpoints } = victim.checkpoints;
+    checkpoints.set('image-1-damaged', checkpoints.get('image-1')!);
+    checkpoints.delete('image-1');
     world.start(victim);
     expect(victim.replica.serving).toBe(false);
     caughtUp(world, victim, leader);
-    expect(victim.disk.image).toBe('image-3');
+    expect(victim.disk.checkpoint).toBe('image-3');
   });
 
   it('is elected for its log when nobody else has the newest entries, and hands over', () => {
@@ -227,14 +231,14 @@ describe('a member whose image is damaged', () => {
     world.time.until('it is committed', () => victim.has('newest'));
     world.kill(leader);
     world.kill(victim);
-    const image = victim.images.images.get(victim.disk.image!)!;
-    const [key, value] = [...image.records].find(([name]) => name.length > 10)!;
-    image.records.set(key, value.subarray(1));
+    const checkpoint = victim.checkpoints.checkpoints.get(victim.disk.checkpoint!)!;
+    const [key, value] = [...checkpoint.records].find(([name]) => name.length > 10)!;
+    checkpoint.records.set(key, value.subarray(1));
     world.rejoin(behind);
     world.start(victim);
-    expect(victim.replica.status().health).toBe('image is being replaced');
+    expect(victim.replica.status().health).toBe('checkpoint is being replaced');
     world.time.until('the other one leads', () => world.leader === behind);
-    expect(victim.probes).toContain('campaign without an image');
+    expect(victim.probes).toContain('campaign without a checkpoint');
     caughtUp(world, victim, behind);
     expect(victim.has('newest')).toBe(true);
     behind.write('after');
@@ -247,9 +251,9 @@ describe('a member whose image is damaged', () => {
     only.write('w');
     world.time.advance(500);
     world.kill(only);
-    const image = only.images.images.get('image-1')!;
-    for (const [key, value] of image.records) {
-      if (key.length > 10) image.records.set(key, value.subarray(1));
+    const checkpoint = only.checkpoints.checkpoints.get('image-1')!;
+    for (const [key, value] of checkpoint.records) {
+      if (key.length > 10) checkpoint.records.set(key, value.subarray(1));
     }
     expect(() => world.start(only)).toThrow(/image-1 cannot be used.*no peer can replace it/);
   });
@@ -260,13 +264,13 @@ describe('a member whose image is damaged', () => {
     only.write('w');
     world.time.advance(500);
     world.kill(only);
-    only.images.images.delete('image-1');
+    only.checkpoints.checkpoints.delete('image-1');
     Object.assign(only.log, { entries: [], hardState: { term: 0, vote: 0, commit: 0 } });
     expect(() => world.start(only)).toThrow(/image-1 cannot be used: it is missing/);
   });
 });
 
-describe('a chunk of image records', () => {
+describe('a chunk of checkpoint records', () => {
   it('carries records there and back, and its checksum goes on over chunks', () => {
     const records = [
       { key: Uint8Array.of(1, 2), value: new Uint8Array(300) },

@@ -63,8 +63,8 @@ export interface Answer {
 export class TestMember {
   readonly id: MemberId;
   readonly log = new MemoryLogContents();
-  readonly images: MemoryCheckpointDisk;
-  readonly disk: { image: string | undefined; incarnation: number };
+  readonly checkpoints: MemoryCheckpointDisk;
+  readonly disk: { checkpoint: string | undefined; incarnation: number };
   /** Medium of the write-ahead log and the data directory, where the world uses them. */
   readonly files: MemoryDisk;
   directory: DataDirectory | undefined;
@@ -98,8 +98,8 @@ export class TestMember {
     const scheduler: Scheduler = {
       post: (callback) => world.time.post(() => world.runAs(this, callback)),
     };
-    this.images = new MemoryCheckpointDisk({ random: world.random, scheduler });
-    this.disk = { image: undefined, incarnation: 0 };
+    this.checkpoints = new MemoryCheckpointDisk({ random: world.random, scheduler });
+    this.disk = { checkpoint: undefined, incarnation: 0 };
     this.files = new MemoryDisk({ random: world.random, scheduler, clock: world.time });
     this.files.delayMs = () => this.diskDelayMs;
   }
@@ -151,11 +151,11 @@ const WAL_SIZES = { segmentBytes: 32_768, firstSegmentBytes: 8192, cacheBytesMax
 
 function directoryOf(directory: DataDirectory): MemberDirectory {
   return {
-    get image() {
-      return directory.image;
+    get checkpoint() {
+      return directory.checkpoint;
     },
     nextIncarnation: (done) => directory.nextIncarnation(done),
-    switchImage: (name, done) => directory.setImage(name, done),
+    switchCheckpoint: (name, done) => directory.setCheckpoint(name, done),
   };
 }
 
@@ -243,7 +243,7 @@ export class World {
       },
       transaction: ({ events }) => {
         for (const event of events) {
-          if (event.kind === 'door') member.journal.push(String(event.payload));
+          if (event.kind === 'adapter') member.journal.push(String(event.payload));
         }
       },
       skipped: (from, to) => member.skipped.push([from, to]),
@@ -292,11 +292,11 @@ export class World {
     return member;
   }
 
-  /** kill -9: what the log acknowledged and the image was given survives. */
+  /** kill -9: what the log acknowledged and the checkpoint was given survives. */
   kill(member: TestMember): void {
     member.life.alive = false;
     member.network?.close(() => {});
-    member.images.kill();
+    member.checkpoints.kill();
     member.files.kill();
     // A log of an earlier life writes nothing any more.
     member.log.life += 1;
@@ -306,7 +306,7 @@ export class World {
   powerLoss(member: TestMember): void {
     member.life.alive = false;
     member.network?.close(() => {});
-    member.images.crash();
+    member.checkpoints.crash();
     member.files.crash();
     member.log.life += 1;
   }
@@ -379,29 +379,29 @@ export class World {
               ...WAL_SIZES,
             })
           : openMemoryLog(scheduler, member.log),
-      images: member.images.mount(),
+      checkpoints: member.checkpoints.mount(),
       directory:
         this.options.wal === true
           ? directoryOf(member.directory!)
           : {
-              get image() {
-                return disk.image;
+              get checkpoint() {
+                return disk.checkpoint;
               },
               nextIncarnation: (done) =>
                 scheduler.post(() => {
                   disk.incarnation += 1;
                   done(undefined, disk.incarnation);
                 }),
-              switchImage: (name, done) =>
+              switchCheckpoint: (name, done) =>
                 scheduler.post(() => {
-                  disk.image = name;
+                  disk.checkpoint = name;
                   done(undefined);
                 }),
             },
-      createStateMachine: (image) =>
+      createStateMachine: (checkpoint) =>
         createStateMachine({
           extensions: [journalExtension, ...(this.options.extensions ?? [])],
-          image,
+          image: checkpoint,
           bootstrap: {
             clusterId: 0xccn,
             members: voters.map((id) => ({

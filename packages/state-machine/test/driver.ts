@@ -187,8 +187,8 @@ function tell(event: StateEvent): string {
       return `${event.keyspace.name} cleared ${event.revision}`;
     case 'lease-ended':
       return `lease ${event.lease.kind}/${event.lease.id} ${event.cause}`;
-    case 'door':
-      return `${event.door} says ${event.payload?.effect ?? event.payload}`;
+    case 'adapter':
+      return `${event.protocol} says ${event.payload?.effect ?? event.payload}`;
     case 'waiter':
       return `waiter ${event.waiter.request} ${event.outcome} ${JSON.stringify(event.result)}`;
   }

@@ -27,7 +27,7 @@ import {
 } from '../src/index.ts';
 
 /**
- * A small door: `store` keeps history as etcd does, `plain` holds locks as Redis does. Its
+ * A small adapter: `store` keeps history as etcd does, `plain` holds locks as Redis does. Its
  * commands are lists of steps, so that a test can put anything into one transaction.
  */
 

@@ -44,6 +44,7 @@ export interface DataIdentity {
 interface Contents extends DataIdentity {
   readonly format: 1;
   readonly incarnation: Incarnation;
+  /** The name of the active checkpoint. */
   readonly image: string | null;
   /** The incarnations that kept copies of the term. Releases up to 0.4.0 do not advance `to`. */
   readonly termCopies?: { readonly from: Incarnation; readonly to: Incarnation };
@@ -84,7 +85,7 @@ export class DataDirectory {
   /** Writes a directory's identity, which may name an existing checkpoint. EEXIST if it has one. */
   static create(
     fileSystem: FileSystem,
-    identity: DataIdentity & { readonly image?: string },
+    identity: DataIdentity & { readonly checkpoint?: string },
     done: (error: FileError | undefined, directory: DataDirectory) => void,
   ): void {
     DataDirectory.open(fileSystem, (error) => {
@@ -106,7 +107,7 @@ export class DataDirectory {
         ...(identity.restoredFloor === undefined ? {} : { restoredFloor: identity.restoredFloor }),
         ...(identity.localUndone === undefined ? {} : { localUndone: identity.localUndone }),
         incarnation: 0,
-        image: identity.image ?? null,
+        image: identity.checkpoint ?? null,
       };
       const directory = new DataDirectory(fileSystem, contents);
       directory.#write(contents, (writeError) => done(writeError, directory));
@@ -152,7 +153,7 @@ export class DataDirectory {
   }
 
   /** Name of the active checkpoint; `undefined` before the first. */
-  get image(): string | undefined {
+  get checkpoint(): string | undefined {
     return this.#contents.image ?? undefined;
   }
 
@@ -181,8 +182,8 @@ export class DataDirectory {
   }
 
   /** Switches the active checkpoint. The new one must already be durable. */
-  setImage(image: string, done: Done): void {
-    this.#change((contents) => ({ ...contents, image }), done);
+  setCheckpoint(name: string, done: Done): void {
+    this.#change((contents) => ({ ...contents, image: name }), done);
   }
 
   /**
@@ -195,16 +196,12 @@ export class DataDirectory {
       'cluster' | 'formation' | 'restoredIndex' | 'restoredAbove' | 'restoredFloor' | 'localUndone'
     > & {
       log: string;
-      image: string;
+      checkpoint: string;
     },
     done: Done,
   ): void {
-    this.#change((contents) => ({ ...contents, ...to }), done);
-  }
-
-  /** @deprecated Use `forceNewCluster`. */
-  refound(...args: Parameters<DataDirectory['forceNewCluster']>): void {
-    this.forceNewCluster(...args);
+    const { checkpoint, ...identity } = to;
+    this.#change((contents) => ({ ...contents, ...identity, image: checkpoint }), done);
   }
 
   /** Serializes changes, so that each builds on the previous one. */

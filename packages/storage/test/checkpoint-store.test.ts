@@ -8,7 +8,7 @@ import { seededRandom, Turns } from './turns.ts';
 
 const framework = { describe, it, expect };
 
-runCheckpointStoreSuite(framework, 'the memory image', async () => {
+runCheckpointStoreSuite(framework, 'the memory checkpoint', async () => {
   const turns = new Turns();
   const disk = new MemoryCheckpointDisk({ random: seededRandom(1), scheduler: turns });
   return { directory: disk.mount(), drive: () => void turns.drain(), dispose: async () => {} };
@@ -31,7 +31,7 @@ it.each([64, 65, 200])('classic-level stores %i changes from an iterator', async
   expect(values.map((value) => value?.[0])).toEqual(keys.map(([first]) => first));
 });
 
-describe('memory image under a power loss', () => {
+describe('memory checkpoint under a power loss', () => {
   it('loses only a suffix of what was not synced', () => {
     const kept = new Set<number>();
     for (let seed = 1; seed < 60; seed++) {
@@ -62,7 +62,7 @@ describe('memory image under a power loss', () => {
   });
 });
 
-describe('memory image that begins another log file', () => {
+describe('memory checkpoint that begins another log file', () => {
   it('may lose unsynced batches of the closed log and keep a later, synced one', () => {
     const kept = new Set<string>();
     for (let seed = 1; seed < 30; seed++) {
@@ -79,7 +79,7 @@ describe('memory image that begins another log file', () => {
       });
       turns.drain();
       disk.crash();
-      kept.add([...disk.images.get('a')!.records.values()].map((value) => value[0]).join(''));
+      kept.add([...disk.checkpoints.get('a')!.records.values()].map((value) => value[0]).join(''));
     }
     expect([...kept].sort()).toEqual(['1234', '124', '14']);
   });

@@ -18,9 +18,9 @@ function open({ turns, disk }: World): { error?: FileError | undefined; director
   return result!;
 }
 
-/** Creates, takes three incarnations and switches the image; says what was acknowledged. */
+/** Creates, takes three incarnations and switches the checkpoint; says what was acknowledged. */
 function run({ turns, disk }: World) {
-  const seen = { created: false, incarnation: 0, image: undefined as string | undefined };
+  const seen = { created: false, incarnation: 0, checkpoint: undefined as string | undefined };
   DataDirectory.create(disk.mount(), IDENTITY, (error, directory) => {
     if (error !== undefined) return;
     seen.created = true;
@@ -28,8 +28,8 @@ function run({ turns, disk }: World) {
       if (failure === undefined) seen.incarnation = incarnation;
     };
     directory.nextIncarnation(took);
-    directory.setImage('image-2', (failure) => {
-      if (failure === undefined) seen.image = 'image-2';
+    directory.setCheckpoint('image-2', (failure) => {
+      if (failure === undefined) seen.checkpoint = 'image-2';
     });
     directory.nextIncarnation(took);
   });
@@ -38,13 +38,13 @@ function run({ turns, disk }: World) {
 }
 
 describe('data directory', () => {
-  it('keeps identity, incarnation and image over a restart', () => {
+  it('keeps identity, incarnation and checkpoint over a restart', () => {
     const world = memoryWorld();
     expect(open(world).error?.code).toBe('ENOENT');
-    expect(run(world)).toEqual({ created: true, incarnation: 2, image: 'image-2' });
+    expect(run(world)).toEqual({ created: true, incarnation: 2, checkpoint: 'image-2' });
     const { directory } = open(world);
     expect(directory.identity).toEqual(IDENTITY);
-    expect([directory.incarnation, directory.image]).toEqual([2, 'image-2']);
+    expect([directory.incarnation, directory.checkpoint]).toEqual([2, 'image-2']);
     expect(run(world).created).toBe(false);
   });
 
@@ -70,7 +70,7 @@ describe('data directory', () => {
         }
         expect(directory.identity, what).toEqual(IDENTITY);
         expect(directory.incarnation, what).toBeGreaterThanOrEqual(seen.incarnation);
-        if (seen.image !== undefined) expect(directory.image, what).toBe(seen.image);
+        if (seen.checkpoint !== undefined) expect(directory.checkpoint, what).toBe(seen.checkpoint);
         let next = 0;
         directory.nextIncarnation((_failure, incarnation) => {
           next = incarnation;

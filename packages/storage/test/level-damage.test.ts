@@ -8,12 +8,12 @@ import { LevelCheckpointDirectory } from '../src/level-checkpoint-directory.ts';
 import { liveTables } from '../src/level-manifest.ts';
 
 const root = temporaryDirectory(afterAll, 'lockstep-level-');
-const images = new LevelCheckpointDirectory(root, { writeBufferBytes: 64 * 1024 });
+const checkpoints = new LevelCheckpointDirectory(root, { writeBufferBytes: 64 * 1024 });
 const bytes = (text: string) => Buffer.from(text);
 
 const open = (name: string, create = false) =>
   new Promise<{ error: FileError | undefined; store: CheckpointStore }>((resolve) =>
-    images.open(name, create, (error, store) => resolve({ error, store })),
+    checkpoints.open(name, create, (error, store) => resolve({ error, store })),
   );
 const close = (store: CheckpointStore) =>
   new Promise<void>((resolve) => store.close(() => resolve()));
@@ -32,7 +32,7 @@ beforeAll(async () => {
   await close((await open('whole')).store);
 });
 
-it('opens an image that is whole', async () => {
+it('opens a checkpoint that is whole', async () => {
   const { error, store } = await open('whole');
   expect(error).toBe(undefined);
   await close(store);

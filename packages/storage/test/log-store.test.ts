@@ -34,5 +34,5 @@ async function levelLogFixture(): Promise<LogFixture> {
 runLogStoreSuite(framework, 'the memory log', memoryLogFixture);
 runLogStoreSuite(framework, 'the write-ahead log on a memory disk', () => walFixture());
 runLogStoreSuite(framework, 'the write-ahead log on the real disk', diskWalFixture);
-runLogStoreSuite(framework, 'the level log on a memory image', memoryLevelLogFixture);
+runLogStoreSuite(framework, 'the level log on a memory checkpoint', memoryLevelLogFixture);
 runLogStoreSuite(framework, 'the level log on classic-level', levelLogFixture);

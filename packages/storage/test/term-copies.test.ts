@@ -115,7 +115,7 @@ describe('the copies of term and vote', () => {
 
   it('count as lost if they were deleted with the log of a directory that has a checkpoint', () => {
     const member = voted();
-    member.options.owner!.setImage('image-1', () => {});
+    member.options.owner!.setCheckpoint('image-1', () => {});
     member.turns.drain();
     member.removeLog();
     for (const name of ['term-1', 'term-2']) member.overwrite(name, 0, Buffer.alloc(512));

@@ -33,7 +33,7 @@ export async function walFixture(options: Partial<WalOptions> = SMALL): Promise<
   return { open: wal, drive: () => void turns.drain(), dispose: async () => {} };
 }
 
-/** A level log over a directory of images; each open of the log opens the image. */
+/** A level log over a directory of checkpoints; each open of the log opens the checkpoint. */
 export function levelLogOn(directory: CheckpointDirectory, scheduler: Scheduler): OpenLog {
   return (identity, bootstrap, handlers, done) => {
     const open = (create: boolean): void =>

@@ -85,16 +85,16 @@ export const recounted = (state: StateReader, name: string) =>
   runWhole(recount(state, tenantsOf(state).named(name)!));
 
 export async function openWorld(options: Record<string, number> = {}) {
-  const [clock, image] = [new ManualClock(), new LocalCheckpoint()];
+  const [clock, checkpoint] = [new ManualClock(), new LocalCheckpoint()];
   const members = [{ id: 1, name: 'n1', etcdId: 1n, peerAddress: '127.0.0.1:2380' }];
   const bootstrap = { clusterId: 1n, members, options, electionTimeoutMs: 1e9 };
-  const state = createStateMachine({ extensions: [CARELESS], image, bootstrap });
+  const state = createStateMachine({ extensions: [CARELESS], image: checkpoint, bootstrap });
   const scheduler = { post: (callback: () => void) => void setImmediate(callback) };
   const replica = createLocalReplica({
     stateMachine: state,
     clock,
     scheduler,
-    image,
+    checkpoint,
     manual: true,
   });
   onTestFinished(() => replica.close());
@@ -125,7 +125,7 @@ export async function openWorld(options: Record<string, number> = {}) {
   function reloaded(): StateMachine {
     const sink = { set: () => {} };
     const copy = createStateMachine({ extensions: [CARELESS], image: sink, bootstrap });
-    for (const { key, value } of image.records()) copy.load(fromByteString(key), value);
+    for (const { key, value } of checkpoint.records()) copy.load(fromByteString(key), value);
     copy.loaded();
     return copy;
   }

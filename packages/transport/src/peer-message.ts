@@ -67,7 +67,7 @@ export interface LeaderTimes {
 /** A small best-effort message from an adapter to the same adapter on another member. */
 export interface Gossip {
   readonly kind: 'gossip';
-  readonly door: string;
+  readonly topic: string;
   readonly payload: Uint8Array;
 }
 

@@ -32,7 +32,7 @@ export function rareToPlain(message: PeerMessage): readonly Plain[] | undefined 
     case 'timeout-now':
       return [RARE_FORMAT, m.kind, m.from, m.to, m.term];
     case 'gossip':
-      return [RARE_FORMAT, m.kind, m.door, m.payload];
+      return [RARE_FORMAT, m.kind, m.topic, m.payload];
     case 'state-hash':
       return [RARE_FORMAT, m.kind, m.index, m.hash];
     case 'snapshot-begin': {
@@ -93,7 +93,7 @@ function fromFields(kind: string, f: Fields): PeerMessage {
     case 'timeout-now':
       return { kind, ...addressed(f) };
     case 'gossip':
-      return { kind, door: f.string(), payload: f.bytes() };
+      return { kind, topic: f.string(), payload: f.bytes() };
     case 'state-hash':
       return { kind, index: f.number(), hash: f.string() };
     default:

@@ -61,7 +61,7 @@ const samples: PeerMessage[] = [
   { kind: 'renew', group: { origin: 2, incarnation: 3, ticket: 4, leases: [1, 300, 70000] } },
   { kind: 'clock', wallMs: 1.7e12, stampMs: 12.5, echoMs: -1, quorum: true },
   { kind: 'times', clusterMs: 1234, wallMs: 1.7e12 },
-  { kind: 'gossip', door: 'redis', payload: utf8Bytes('hi') },
+  { kind: 'gossip', topic: 'redis', payload: utf8Bytes('hi') },
   { kind: 'snapshot-begin', stream: 1, meta: { index: 5, term: 2, configuration } },
   { kind: 'snapshot-chunk', stream: 1, number: 1, crc: 0xdeadbeef, bytes: utf8Bytes('chunk') },
   { kind: 'snapshot-ack', stream: 1, number: 1 },

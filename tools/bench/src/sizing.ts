@@ -73,9 +73,9 @@ async function usageOf({ pids, directory }: ServerGroup) {
   await sleep(SETTLE_MS);
   const status = await (await fetch(`http://127.0.0.1:${PORTS.admin}/status`)).json();
   const peak = /VmHWM:\s*(\d+)/.exec(readFileSync(`/proc/${pids[0]}/status`, 'utf8'))![1];
-  const images = join(directory, 'data', 'images');
-  const sizes = readdirSync(images, { recursive: true, encoding: 'utf8' }).map(
-    (file) => (statSync(join(images, file), { throwIfNoEntry: false })?.blocks ?? 0) * 512,
+  const checkpoints = join(directory, 'data', 'images');
+  const sizes = readdirSync(checkpoints, { recursive: true, encoding: 'utf8' }).map(
+    (file) => (statSync(join(checkpoints, file), { throwIfNoEntry: false })?.blocks ?? 0) * 512,
   );
   return {
     data: (status as { self: { memoryBytes: number } }).self.memoryBytes,

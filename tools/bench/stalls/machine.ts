@@ -31,10 +31,10 @@ function counting(procedure: AnyProcedure): AnyProcedure {
   return { ...procedure, run };
 }
 
-const image = new CheckpointChanges();
+const checkpoint = new CheckpointChanges();
 const machine = createStateMachine({
   extensions: [{ ...redisExtension, procedures: redisExtension.procedures?.map(counting) }],
-  image,
+  image: checkpoint,
   bootstrap: {
     clusterId: 1n,
     members: [{ id: 1, name: 'n1', etcdId: 1n, peerAddress: '127.0.0.1:2380' }],

@@ -19,7 +19,7 @@ const bootstrap = { clusterId: 1n, members, options: {} };
 const stateMachine = createStateMachine({ extensions: EXTENSIONS, image: checkpoint, bootstrap });
 const replica = createLocalReplica({
   stateMachine,
-  image: checkpoint,
+  checkpoint,
   clock: nodeClock,
   scheduler: nodeScheduler,
 });

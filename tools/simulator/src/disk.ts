@@ -207,7 +207,7 @@ export class SimDisk {
   }
 
   #rotCheckpoint(): boolean {
-    const checkpoints = [...this.checkpoints.images.values()].filter(
+    const checkpoints = [...this.checkpoints.checkpoints.values()].filter(
       ({ durable }) => durable.size > 0,
     );
     if (checkpoints.length === 0) return false;

@@ -139,7 +139,8 @@ export class Liveness {
   #isEntryLost(): boolean {
     const present = this.#present;
     const bare = present.filter(
-      ({ replica, damaged }) => damaged && replica?.status().health === 'image is being replaced',
+      ({ replica, damaged }) =>
+        damaged && replica?.status().health === 'checkpoint is being replaced',
     );
     const others = present.filter((node) => !bare.includes(node));
     const ends = others.map(({ replica }) => replica?.status().lastIndex ?? Infinity);

@@ -37,7 +37,7 @@ import { beginLife, type Life, type World } from './world.ts';
 /** For settings that leave these out. Replay files depend on the values. */
 const UNDEFERRED = {
   deferralMs: 0,
-  imageFlushIntervalsMax: 1,
+  checkpointFlushIntervalsMax: 1,
   flushGrowthBytes: 8192,
   renewalsFlushMs: 0,
 };
@@ -147,7 +147,7 @@ export class SimNode {
     const { world, settings } = this.#cluster;
     const speed = { meanUs: settings.diskMeanUs, slowUntilUs: 0, stuckUntilUs: 0 };
     const disk = new SimDisk(world, this.id, speed, { crash: () => this.crash(true) });
-    disk.checkpoints.logBytesMax = settings.imageLogBytes ?? disk.checkpoints.logBytesMax;
+    disk.checkpoints.logBytesMax = settings.checkpointLogBytes ?? disk.checkpoints.logBytesMax;
     disk.hasInstantCopies = !settings.losesTerms;
     return disk;
   }
@@ -366,13 +366,13 @@ export class SimNode {
       network: defects.network?.(network, this.id) ?? network,
       createEngine: createRaft,
       openLog: observer.log(this, life, defects.log?.(wal, this.id) ?? wal),
-      images: this.disk.checkpoints.mount(),
+      checkpoints: this.disk.checkpoints.mount(),
       directory: {
-        get image() {
-          return directory.image;
+        get checkpoint() {
+          return directory.checkpoint;
         },
         nextIncarnation: (done) => directory.nextIncarnation(done),
-        switchImage: (name, done) => directory.setImage(name, done),
+        switchCheckpoint: (name, done) => directory.setCheckpoint(name, done),
       },
       createStateMachine: (checkpoint) => {
         const make = (sink: CheckpointSink) => {

@@ -176,10 +176,10 @@ export class Oracle implements Observer {
     if (name === 'follower commits on a notice') this.notices.used(node);
     if (name === 'leader installs a snapshot') this.cores.leaderInstalls(node);
     if (name === 'incarnation expired') this.#incarnations.noticed(node.replica!);
-    // ImageWhole: on an undamaged disk, checkpoint and log are consistent after any crash.
-    if (name !== 'image set aside' || node.damaged || node.isWiped) return;
+    // CheckpointWhole: on an undamaged disk, checkpoint and log are consistent after any crash.
+    if (name !== 'checkpoint set aside' || node.damaged || node.isWiped) return;
     this.#world.fail(
-      'ImageWhole',
+      'CheckpointWhole',
       `member ${node.id} sets its checkpoint aside, which nothing damaged`,
     );
   }

@@ -64,7 +64,7 @@ const LEAN: Fixed = {
   ...{ hasVariedBridges: false, setsFirstLevel: false, compactsAutomatically: false },
 };
 const FEW_CLIENTS: Fixed = {
-  ...{ clientsPerNode: 1, thinkMs: 500, doorClients: 0, scriptClients: 0 },
+  ...{ clientsPerNode: 1, thinkMs: 500, adapterClients: 0, scriptClients: 0 },
   ...{ bridgedClients: 0, consulClients: 0, repeatingClients: 0 },
 };
 
@@ -198,7 +198,7 @@ const TABLE = {
     ...focused(['pause', 'deaf', 'mute'], {
       members: 3,
       clientsPerNode: 0,
-      doorClients: 1,
+      adapterClients: 1,
       repeatingClients: 3,
       thinkMs: 100,
     }),

@@ -18,7 +18,7 @@ export interface Settings {
   readonly heartbeatMs: number;
   readonly electionMs: number;
   readonly requestTimeoutMs: number;
-  /** Without `deferralMs`, `imageFlushIntervalsMax` and `renewalsFlushMs` nothing is deferred. */
+  /** Deferral needs `deferralMs`, `checkpointFlushIntervalsMax` or `renewalsFlushMs`. */
   readonly tuning: Partial<Tuning>;
   readonly segmentBytes: number;
   /** By default a start copies the last segment, because simulated segments are small. */
@@ -34,7 +34,7 @@ export interface Settings {
   readonly losesTerms?: boolean;
   readonly clientsPerNode: number;
   /** The number of clients of each kind that connect through the adapters. */
-  readonly doorClients: number;
+  readonly adapterClients: number;
   /** Clients that only run scripts, each with a subscriber at the first member. */
   readonly scriptClients: number;
   /** The most requests that an adapter's client pipelines. */
@@ -48,7 +48,7 @@ export interface Settings {
   /** Clients that abandon lock requests and repeat them at another member. Default: none. */
   readonly repeatingClients?: number;
   /** Size of the checkpoint store's log file, see `MemoryCheckpointDisk`. Default: LevelDB's. */
-  readonly imageLogBytes?: number;
+  readonly checkpointLogBytes?: number;
   /**
    * If set, the cluster is a ZooKeeper ensemble with this many observers besides `members`. It
    * starts without peer addresses, and members join as if added by `reconfig`.
@@ -179,12 +179,12 @@ function drawBasics(world: World): Settings {
     timerGranularityMs: stream.pick([0, 0, 1, 10, 50]),
     damage: stream.chance(0.05) ? 'beyond' : 'within',
     clientsPerNode: stream.between(1, members > 3 ? 2 : 4),
-    doorClients: narrow ? 1 : stream.between(1, 3),
+    adapterClients: narrow ? 1 : stream.between(1, 3),
     thinkMs: stream.pick([40, 100, 300]),
     scriptClients: 0,
     repeatingClients: narrow ? 0 : world.stream('repeating clients').pick([0, 3]),
     pipeline: narrow ? 1 : stream.pick([1, 4, 16]),
-    imageLogBytes: world.stream('image log').pick([0, 1_000, 10_000, 4 * MIB]),
+    checkpointLogBytes: world.stream('image log').pick([0, 1_000, 10_000, 4 * MIB]),
   };
 }
 
@@ -197,7 +197,7 @@ function drawDeferral(
     tuning: {
       ...tuning,
       deferralMs: stream.pick([1, 5, 5, 5, 20]),
-      imageFlushIntervalsMax: 5,
+      checkpointFlushIntervalsMax: 5,
       flushGrowthBytes: 1,
       renewalsFlushMs: world.stream('renewals flush').pick([1000, 60_000]),
     },
@@ -246,7 +246,7 @@ export const withTenants = (settings: Settings): Settings => ({ ...settings, has
  */
 export function withCareless(settings: Settings): Settings {
   if (settings.carelessClients) return settings;
-  const { deferralMs = 0, imageFlushIntervalsMax = 1 } = settings.tuning;
+  const { deferralMs = 0, checkpointFlushIntervalsMax = 1 } = settings.tuning;
   const perfect = { tailShare: 0, lossShare: 0, ghostShare: 0, bytesPerMs: 0 };
   return {
     ...settings,
@@ -254,7 +254,7 @@ export function withCareless(settings: Settings): Settings {
     calmMs: CALM_MS,
     requestTimeoutMs: 7000,
     faultsMs: CALM_MS + Math.ceil(settings.faultsMs / 2),
-    tuning: { deferralMs, imageFlushIntervalsMax },
+    tuning: { deferralMs, checkpointFlushIntervalsMax },
     // Real segments have 4 MiB or more. With tiny ones, most commits wait for a new file.
     segmentBytes: 131_072,
     weather: { ...settings.weather, ...perfect, meanUs: Math.min(settings.weather.meanUs, 500) },
@@ -283,10 +283,10 @@ function drawTuning(stream: Stream): Settings['tuning'] {
   return {
     logEntriesMax: tiny(3, small ? stream.between(20, 150) : 100_000),
     logEntriesTrailing: small ? stream.pick([0, 1, 5, 20]) : 10_000,
-    imageFlushMs: stream.pick([20, 100]),
-    imageSyncMs: stream.pick([100, 300, 1000]),
-    imageFlushBytes: stream.pick([2_000, 4 * MIB]),
-    imageBacklogBytesMax: stream.pick([20_000, 64 * MIB]),
+    checkpointFlushMs: stream.pick([20, 100]),
+    checkpointSyncMs: stream.pick([100, 300, 1000]),
+    checkpointFlushBytes: stream.pick([2_000, 4 * MIB]),
+    checkpointBacklogBytesMax: stream.pick([20_000, 64 * MIB]),
     snapshotChunkBytes: stream.pick([300, 2_000, 20_000]),
     snapshotChunksInFlight: stream.pick([1, 4]),
     renewalIntervalMs: stream.pick([0, 50]),

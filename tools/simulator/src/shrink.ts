@@ -105,7 +105,7 @@ class Shrinker {
   async #fewerClients(): Promise<void> {
     for (const name of [
       'clientsPerNode',
-      'doorClients',
+      'adapterClients',
       'bridgedClients',
       'consulClients',
       'carelessClients',

@@ -19,7 +19,7 @@ function runScripts(seed: number, defects: Defects = {}): RunResult {
       clockRates: [1, 1.05, 0.95],
       faultsMs: 6000,
       clientsPerNode: 0,
-      doorClients: 0,
+      adapterClients: 0,
       scriptClients: 4,
       thinkMs: 20,
     }),

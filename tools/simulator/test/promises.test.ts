@@ -66,7 +66,7 @@ class Past {
     this.transaction(
       this.change(ZOOKEEPER_KEYSPACE, `n${path}`, text && node(0n)),
       this.change(ZOOKEEPER_KEYSPACE, `d${path}`, text && { kind: 'data', bytes: bytes(text) }),
-      { kind: 'door', door: ZOOKEEPER_PROTOCOL, payload },
+      { kind: 'adapter', protocol: ZOOKEEPER_PROTOCOL, payload },
     );
   }
 
@@ -325,7 +325,7 @@ function heard(past: Past, ...texts: string[]): void {
   messages.confirmed(subscription);
   for (const message of ['one', 'two', 'three']) {
     const payload = { kind: 'message', channel: 'news', message, sharded: false };
-    past.transaction({ kind: 'door', door: 'redis', payload });
+    past.transaction({ kind: 'adapter', protocol: 'redis', payload });
   }
   for (const text of texts) messages.message(subscription, text);
 }

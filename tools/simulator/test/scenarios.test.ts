@@ -19,7 +19,7 @@ import { WHEEL } from '../src/scenarios.ts';
 const SEEDS_MAX = 40;
 
 function among(few: Partial<Settings>, kinds?: RunOptions['kinds']): Partial<RunOptions> {
-  const quiet = { members: 3, clientsPerNode: 0, doorClients: 0, repeatingClients: 0 };
+  const quiet = { members: 3, clientsPerNode: 0, adapterClients: 0, repeatingClients: 0 };
   return { adjust: (drawn) => ({ ...drawn, ...quiet, ...few }), ...(kinds && { kinds }) };
 }
 const BARE = { clientsPerNode: 1, bridgedClients: 0, consulClients: 0, carelessClients: 0 };

@@ -8,7 +8,7 @@ const scenario = 'undeferred';
 
 describe('a simulated cluster', () => {
   it('keeps every promise as a ZooKeeper ensemble with observers', () => {
-    const few = { clientsPerNode: 1, doorClients: 0, scriptClients: 0, thinkMs: 200 };
+    const few = { clientsPerNode: 1, adapterClients: 0, scriptClients: 0, thinkMs: 200 };
     const adjust = (settings: Settings) => ({
       ...settings,
       ...few,
@@ -44,7 +44,7 @@ describe('a simulated cluster', () => {
       const replay = `npm run simulate -- --scenario ${scenario} --seed ${seed} --only 'bit rot,power loss' --verbose`;
       expect(violation, replay).toBe(undefined);
       damaged += counts.get('log opened damaged') ?? 0;
-      setAside += marks.get('image set aside') ?? 0;
+      setAside += marks.get('checkpoint set aside') ?? 0;
     }
     expect(damaged).toBeGreaterThan(0);
     expect(setAside).toBeGreaterThan(0);

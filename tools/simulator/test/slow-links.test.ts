@@ -166,7 +166,7 @@ describe.each(LINKS)('at %i kbit/s with a round trip of %i ms', (kbits, roundTri
   });
 
   it('a damaged log is repaired', () => {
-    const cluster = new ThreeMembers({ imageFlushMs: 1e6, imageSyncMs: 1e6 });
+    const cluster = new ThreeMembers({ checkpointFlushMs: 1e6, checkpointSyncMs: 1e6 });
     cluster.store(3 * MB);
     const { follower } = cluster;
     follower.crash(true);

@@ -20,7 +20,7 @@ describe('boundaries', () => {
     ).toEqual([]);
   });
 
-  it('refuses the state machine knowing a door', () => {
+  it('refuses the state machine knowing an adapter', () => {
     const findings = checkBoundaries(
       graphOf({ '@lockstep/state-machine': ['@lockstep/adapter-redis'] }),
     );

@@ -96,8 +96,8 @@ function prepare(start: StartContext): PreparedAdapter {
   const { options: authentication, kerberos } = authenticationOf(start);
   const logSyncs = new Distribution();
   instruments.onLogSync = (seconds) => logSyncs.add(Math.round(seconds * 1000));
-  const imageWrites = new Distribution();
-  instruments.onImageCommit = (seconds) => imageWrites.add(Math.round(seconds * 1000));
+  const checkpointWrites = new Distribution();
+  instruments.onCheckpointCommit = (seconds) => checkpointWrites.add(Math.round(seconds * 1000));
   const replication = new ReplicationMeasures();
   return {
     observer: replication,
@@ -128,7 +128,7 @@ function prepare(start: StartContext): PreparedAdapter {
         electionTimeoutMs: parseDuration(settings['election-timeout']) ?? 1000,
         dataDirectory: settings['data-dir'],
         logSyncs,
-        imageWrites,
+        checkpointWrites,
         loads,
         replication,
         framesOf: (peer) => instruments.framesOf(peer),

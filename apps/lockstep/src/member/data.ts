@@ -97,7 +97,7 @@ export async function openMemberData(
     );
     rmSync(join(path, PERMIT_FILE), { force: true });
     const { identity } = directory;
-    checkAccess(path, [identity.log ?? 'wal', join('images', directory.image ?? '')]);
+    checkAccess(path, [identity.log ?? 'wal', join('images', directory.checkpoint ?? '')]);
     makePrivate(path, say);
     refuseRejected(path, identity);
     refuseReplaced(path, identity, say);
@@ -150,7 +150,7 @@ export async function checkMemberData(
   const found = await readDirectory(new NodeFileSystem(path));
   if (found instanceof DataDirectory) {
     storedCluster(path, found.identity, settings);
-    checkAccess(path, [found.identity.log ?? 'wal', join('images', found.image ?? '')]);
+    checkAccess(path, [found.identity.log ?? 'wal', join('images', found.checkpoint ?? '')]);
     refuseRejected(path, found.identity);
     refuseReplaced(path, found.identity, say);
     refuseRetired(path, found.identity.cluster);

@@ -38,7 +38,7 @@ export class MeasuredCheckpoints extends LevelCheckpointDirectory {
     const measured: CheckpointStore['write'] = (changes, sync, done) => {
       const begun = performance.now();
       write(changes, sync, (error) => {
-        this.#instruments.imageCommitted(since(begun));
+        this.#instruments.checkpointCommitted(since(begun));
         done(error);
       });
     };

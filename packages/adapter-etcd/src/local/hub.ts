@@ -8,8 +8,6 @@ import { IntervalTree } from './interval-tree.ts';
 /** Receives the changes of a key range, in order. */
 export interface Subscriber {
   readonly range: KeyRange;
-  /** @deprecated Not read: see `WatchHub.park`. */
-  readonly isBehind?: boolean;
   /** Offers a change in the range. Return true to get `flush` at the end of the transaction. */
   offer(event: ChangeEvent): boolean;
   /** All changes of the transaction were offered; `revision` is its last. */

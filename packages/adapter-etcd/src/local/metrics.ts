@@ -91,15 +91,6 @@ export class EtcdMetrics {
     return families;
   }
 
-  /** @deprecated For programs that need the text synchronously; /metrics renders `families`. */
-  text(): string {
-    const lines = this.families().flatMap(({ name, type, values }) => [
-      `# TYPE ${name} ${type}\n`,
-      ...values.map((one) => `${one.metricName}${labelText(one.labels)} ${one.value}\n`),
-    ]);
-    return lines.join('');
-  }
-
   #writeServer(write: Write): void {
     const server = this.#server;
     const { role, commitIndex, appliedIndex, pendingCommands, peers } = server.replica.status();
@@ -146,7 +137,7 @@ export class EtcdMetrics {
     const { replica, hub } = this.#server;
     const { state } = replica;
     const used = Math.max(1, state.liveBytes);
-    const total = Math.max(used, replica.status().imageBytes);
+    const total = Math.max(used, replica.status().checkpointBytes);
     write('gauge', 'etcd_mvcc_db_total_size_in_bytes', [total]);
     // The name up to etcd 3.4, which older dashboards use.
     write('gauge', 'etcd_debugging_mvcc_db_total_size_in_bytes', [total]);
@@ -211,9 +202,4 @@ type Write = (type: string, name: string, ...samples: readonly Sample[]) => void
 function labelsOf({ path, kind }: Rpc<unknown, unknown>): Labels {
   const [, grpc_service = '', grpc_method = ''] = path.split('/');
   return { grpc_type: KINDS[kind], grpc_service, grpc_method };
-}
-
-function labelText(labels: Labels): string {
-  if (Object.keys(labels).length === 0) return '';
-  return `{${Object.entries(labels).map(([name, value]) => `${name}="${value}"`)}}`;
 }

@@ -315,9 +315,4 @@ export class EtcdServer {
     };
     this.replica.readIndex(waiter);
   }
-
-  /** @deprecated Use `readIndex`. */
-  barrier(...args: Parameters<EtcdServer['readIndex']>): void {
-    this.readIndex(...args);
-  }
 }

@@ -154,7 +154,7 @@ function overView(
     queueMicrotask(() => (call.cancelled ? finish(CANCELLED) : start())),
   );
   const start = (): void =>
-    server.replica.viewImage((error, view) => {
+    server.replica.viewCheckpoint((error, view) => {
       if (error !== undefined) {
         finish(rpcError(etcdErrorOf(error)));
         return;

@@ -38,7 +38,7 @@ export class MaintenanceService {
       header: { ...server.header(), raftTerm: status.term },
       version,
       // Clients divide by the size, so it is at least 1.
-      dbSize: Math.max(1, status.imageBytes, state.liveBytes),
+      dbSize: Math.max(1, status.checkpointBytes, state.liveBytes),
       leader: leader?.etcdId ?? 0n,
       raftIndex: status.commitIndex,
       raftTerm: status.term,

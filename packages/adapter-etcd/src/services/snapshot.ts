@@ -32,7 +32,7 @@ export function streamSnapshot(
 }
 
 function streamCheckpoint(server: EtcdServer, call: Output<SnapshotResponse>): void {
-  server.replica.viewImage((error, view) => {
+  server.replica.viewCheckpoint((error, view) => {
     if (error !== undefined) {
       call.end(rpcError(etcdErrorOf(error)));
       return;

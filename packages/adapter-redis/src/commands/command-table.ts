@@ -150,7 +150,7 @@ function withAllFields(spec: SessionCommand): SessionCommand {
     isOpenEnded:
       spec.isOpenEnded ?? (spec.categories.includes('scripting') || spec.flags.includes('admin')),
     subcommands,
-  } satisfies Record<Exclude<keyof SessionCommand, 'door'>, unknown> as SessionCommand;
+  } satisfies Record<keyof SessionCommand, unknown> as SessionCommand;
 }
 
 /**

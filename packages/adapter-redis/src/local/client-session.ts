@@ -24,8 +24,6 @@ import type { TrackingMode, TrackingTable } from './tracking.ts';
 export interface SessionCommand extends CommandSpec {
   /** A connection command: it runs on the connection's own state, outside the log. */
   readonly local?: LocalCommand;
-  /** @deprecated Use `local`. */
-  readonly door?: LocalCommand;
   /** Reads from disk what a connection command needs. `done` gets what then runs as `local`. */
   readonly prefetch?: (
     session: ClientSession,

@@ -16,9 +16,6 @@ export class QuorumWatch {
     this.#clock = clock;
   }
 
-  /** @deprecated The replica times the loss. */
-  update(): void {}
-
   /** A request has waited for the cluster in vain. */
   timedOut(): void {
     this.#timedOutMs = this.#clock.monotonicMs();

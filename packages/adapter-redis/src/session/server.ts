@@ -207,11 +207,6 @@ export class RedisServer implements EventSink {
     this.#refreshLater();
   }
 
-  /** @deprecated Use `context`. */
-  get door(): ServerContext {
-    return this.context;
-  }
-
   /** Returns undefined at the connection limit. */
   accept(wire: Wire): Session | undefined {
     const { statistics, gate } = this.context;
@@ -364,8 +359,8 @@ export class RedisServer implements EventSink {
       case 'waiter':
         this.waits.ended(event);
         return;
-      case 'door':
-        if (event.door === REDIS_PROTOCOL)
+      case 'adapter':
+        if (event.protocol === REDIS_PROTOCOL)
           this.#adapterEvent(event.payload as RedisEvent, transaction.origin);
         return;
       default:

@@ -91,7 +91,7 @@ export class Session implements ClientSession, Consumer {
     this.id = id;
     this.address = wire.address;
     this.localAddress = wire.localAddress;
-    this.mode = wire.mode ?? wire.face ?? 'standalone';
+    this.mode = wire.mode ?? 'standalone';
     this.home = wire.home;
     this.db = wire.home ?? 0;
     this.identity = { id, address: wire.address };

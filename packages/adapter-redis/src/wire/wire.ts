@@ -17,8 +17,6 @@ export interface Wire {
   origin?(): string;
   /** The mode of the port. Default: `standalone`. */
   readonly mode?: PortMode | undefined;
-  /** @deprecated Use `mode`. */
-  readonly face?: PortMode | undefined;
   /** The only database of a Redlock port. */
   readonly home?: number | undefined;
   /** Takes ownership of the bytes. */

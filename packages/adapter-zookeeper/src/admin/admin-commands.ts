@@ -181,7 +181,7 @@ const sizesOf = ({ last, min, max }: Sizes): Answer => ({
 function serverStats(server: Server): Answer {
   const { statistics, settings } = server;
   const { latency } = statistics;
-  const { imageBytes, logBytes } = settings.replica.status();
+  const { checkpointBytes, logBytes } = settings.replica.status();
   const responses = sizesOf(statistics.responseSizes);
   return {
     version: settings.version,
@@ -191,7 +191,7 @@ function serverStats(server: Server): Answer {
       packets_received: statistics.received,
       client_response_stats: responses,
       uptime: Math.floor(settings.clock.monotonicMs() - server.startedMs),
-      data_dir_size: imageBytes,
+      data_dir_size: checkpointBytes,
       log_dir_size: logBytes,
       last_processed_zxid: server.zxid,
       outstanding_requests: statistics.outstanding,
@@ -334,8 +334,8 @@ export const ADMIN_COMMANDS: ReadonlyMap<string, Command> = new Map<string, Comm
   [
     'dirs',
     ({ settings }) => {
-      const { imageBytes, logBytes } = settings.replica.status();
-      return { datadir_size: imageBytes, logdir_size: logBytes };
+      const { checkpointBytes, logBytes } = settings.replica.status();
+      return { datadir_size: checkpointBytes, logdir_size: logBytes };
     },
   ],
   ['dump', dump],

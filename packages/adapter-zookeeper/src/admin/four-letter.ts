@@ -143,12 +143,12 @@ const hexOrNone = (zxid: number): string => (zxid < 0 ? `0x${'f'.repeat(16)}` : 
 function conf(server: Server): string {
   const { settings, state } = server;
   const { replica, dataDirectory } = settings;
-  const { imageBytes, logBytes } = replica.status();
+  const { checkpointBytes, logBytes } = replica.status();
   const pairs = [
     `clientPort=${settings.clientPort}`,
     `secureClientPort=${settings.secureClientPort}`,
     `dataDir=${dataDirectory}`,
-    `dataDirSize=${imageBytes}`,
+    `dataDirSize=${checkpointBytes}`,
     `dataLogDir=${dataDirectory}`,
     `dataLogSize=${logBytes}`,
     `tickTime=${settings.tickMs}`,
@@ -277,8 +277,8 @@ function javaDate(ms: number): string {
 }
 
 function dirs(server: Server): string {
-  const { imageBytes, logBytes } = server.settings.replica.status();
-  return lines([`datadir_size: ${imageBytes}`, `logdir_size: ${logBytes}`]);
+  const { checkpointBytes, logBytes } = server.settings.replica.status();
+  return lines([`datadir_size: ${checkpointBytes}`, `logdir_size: ${logBytes}`]);
 }
 
 const WORDS: ReadonlyMap<string, Word> = new Map<string, Word>([

@@ -82,11 +82,11 @@ export class ReplicationMeasures implements ReplicaObserver {
     this.latencies.jvm_pause_time_ms.add(Math.round(ms));
   }
 
-  imageCut(state: StateView): void {
+  checkpointCut(state: StateView): void {
     this.#cutZxid = state.lastRevision(ZOOKEEPER_KEYSPACE, LeaseKind.ZooKeeper);
   }
 
-  imageDurable(wallMs: number): void {
+  checkpointDurable(wallMs: number): void {
     this.lastSnapshot = { zxid: this.#cutZxid, timestamp: Math.floor(wallMs / 1000) };
   }
 }

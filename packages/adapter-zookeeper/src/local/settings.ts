@@ -83,7 +83,7 @@ export interface ZookeeperServerOptions {
   /** Milliseconds that each log write took to become durable. */
   readonly logSyncs?: Distribution;
   /** Milliseconds to write each checkpoint batch, and to load the checkpoint at startup. */
-  readonly imageWrites?: Distribution;
+  readonly checkpointWrites?: Distribution;
   readonly loads?: Distribution;
   /** The observer that the replica was opened with. */
   readonly replication?: ReplicationMeasures;
@@ -203,7 +203,7 @@ export function resolveSettings(
     version: options.version ?? '3.9.5-lockstep, built on 2025-01-01 00:00 UTC',
     dataDirectory: options.dataDirectory ?? '',
     logSyncs: options.logSyncs,
-    checkpointWrites: options.imageWrites,
+    checkpointWrites: options.checkpointWrites,
     loads: options.loads,
     replication: options.replication,
     framesOf: options.framesOf,

@@ -297,7 +297,7 @@ export class Server implements EventSink {
 
   transaction({ events }: AppliedTransaction): void {
     for (const event of events) {
-      if (event.kind === 'door' && event.door === ZOOKEEPER_PROTOCOL)
+      if (event.kind === 'adapter' && event.protocol === ZOOKEEPER_PROTOCOL)
         this.#receive(event.payload as ZookeeperEvent);
       else if (event.kind === 'lease-ended' && event.lease.kind === LeaseKind.ZooKeeper) {
         if (event.cause === 'expired') this.statistics.sessionsExpired++;

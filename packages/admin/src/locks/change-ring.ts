@@ -127,17 +127,6 @@ export class ChangeRing {
     return bisect(this.first, this.end, (at) => this.positionOf(at) <= revision);
   }
 
-  /** The newest events of one lock, newest first. */
-  eventsOf(source: number, key: ByteString, limit: number): LockChange[] {
-    const found: LockChange[] = [];
-    for (let number = this.end - 1; number >= this.first && found.length < limit; number--) {
-      const slot = this.#slotOf(number);
-      if (this.#numbers[slot * NUMBERS] !== source || this.#kinds[slot] === 'changed') continue;
-      if (this.keyOf(number) === key) found.push(this.entry(number));
-    }
-    return found;
-  }
-
   /** The text between the offsets in this field and the next. */
   #text(slot: number, field: number): ByteString {
     if (this.#texts.length > 0) this.#closePage();

@@ -1,7 +1,6 @@
 import type { ByteString, Revision, Token, WallTimeMs } from '@lockstep/model';
-import type { LockEnding, Replica } from '@lockstep/replica';
-import { ChangeRing, type EntryKind, type LockChange } from './change-ring.ts';
-import { RingHistory } from './ring-history.ts';
+import type { Replica } from '@lockstep/replica';
+import { ChangeRing, type EntryKind } from './change-ring.ts';
 
 /** Other tenants may read a lock's history, so it has no tenant's name or address. */
 export const BY_TENANT = 'its tenant';
@@ -11,7 +10,6 @@ const MIB = 1024 * 1024;
 /** The newest changes of all protocols' locks, from which a stream resumes. */
 export class LockLog {
   readonly recent = new ChangeRing(65_536, 8 * MIB);
-  readonly #history = new RingHistory(this.recent);
   readonly #replica: Replica;
   #interruptedAt = 0;
   /** How often locks changed without entries. */
@@ -34,18 +32,6 @@ export class LockLog {
   ): void {
     const position = this.revision || this.#replica.state.revision + 0.5;
     this.recent.append(source, key, kind, owner, token, ms, position, this.wall);
-    if (typeof kind !== 'string' && kind.cause === 'unlock' && kind.by !== BY_TENANT)
-      this.#history.keepNewest();
-  }
-
-  /** Notes a flush for `history`. */
-  removedAll(source: number, isRemoved: (key: ByteString) => boolean, ending: LockEnding): void {
-    this.#history.removedAll({ source, isRemoved, ending, position: this.revision, at: this.wall });
-  }
-
-  /** @deprecated It has only what is in memory, newest first. Use `GET /api/history`. */
-  history(source: number, key: ByteString): LockChange[] {
-    return this.#history.of(source, key);
   }
 
   /** Records that locks changed without entries. No stream can resume across this. */

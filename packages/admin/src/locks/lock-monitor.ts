@@ -315,17 +315,6 @@ export class LockMonitor {
     });
   }
 
-  /** @deprecated Use `rows`. */
-  *withBridged(rows: LockRow[], clusterMs: number): Sliced<LockRow[]> {
-    const own = yield* mapSliced(rows, (row) => {
-      const source = this.sourceOf(row.door);
-      return source?.isHidden(source.keyOf(row.name)) ? undefined : row;
-    });
-    const { inspector } = this.#bridge;
-    const rowOf = (key?: ByteString) => lockRowOf(BRIDGE, inspector, key!, clusterMs);
-    return own.concat(yield* mapSliced(inspector.keys(false), rowOf));
-  }
-
   metrics(): Metric[] {
     return lockMetrics(this.#measured, (source) => this.#counts(source));
   }
@@ -353,7 +342,7 @@ export class LockMonitor {
     let leaseEnd: LeaseEndedEvent | undefined;
     for (const event of transaction.events) {
       if (event.kind === 'lease-ended') leaseEnd = event;
-      if (event.kind !== 'door' || event.door !== FENCED_WRITE) continue;
+      if (event.kind !== 'adapter' || event.protocol !== FENCED_WRITE) continue;
       const source = this.sourceOf(event.payload as string);
       if (source !== undefined) source.statistics.fencedWrites++;
     }

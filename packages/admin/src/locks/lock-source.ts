@@ -169,10 +169,8 @@ export class LockSource implements LockObserver {
     this.#log.append(this.number, key, 'changed', '', undefined, undefined);
   }
 
-  reset(isRemoved?: (key: ByteString) => boolean, ending?: LockEnding, keyspace?: number): void {
+  reset(_isRemoved?: (key: ByteString) => boolean, ending?: LockEnding, keyspace?: number): void {
     if (ending !== undefined && keyspace !== undefined) this.#recorder.cleared(keyspace, ending);
-    if (ending !== undefined && isRemoved !== undefined)
-      this.#log.removedAll(this.number, isRemoved, ending);
     this.#log.interrupt();
   }
 

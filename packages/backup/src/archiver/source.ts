@@ -36,7 +36,9 @@ export async function withSnapshotPiece<T>(
   use: (piece: Piece) => Promise<T>,
 ): Promise<T> {
   const view = await new Promise<CheckpointSnapshot>((resolve, reject) =>
-    replica.viewImage((error, opened) => (error === undefined ? resolve(opened) : reject(error))),
+    replica.viewCheckpoint((error, opened) =>
+      error === undefined ? resolve(opened) : reject(error),
+    ),
   );
   try {
     const cut = await cutOf(view);

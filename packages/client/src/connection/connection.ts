@@ -91,7 +91,6 @@ export class Connection {
       'password',
       'timeout',
       'grace',
-      'signalOnStop',
     ]);
     const { readSecret, secret = readSecret?.(), user, password, timeout = 10_000 } = options;
     if (readSecret !== undefined && options.secret !== undefined) {

@@ -3,8 +3,8 @@
 export type State = 'held' | 'finishing' | 'signalled' | 'expiring' | 'lost' | 'released';
 
 /**
- * `work` is a hold of `withLock` and its siblings. `term` is one of `lead`, or any work with the
- * option `signalOnStop`. `manual` is one that the program releases itself.
+ * `work` is a hold of `withLock` and its siblings. `term` is one of `lead`. `manual` is one that
+ * the program releases itself.
  */
 export type Kind = 'work' | 'term' | 'manual';
 

@@ -25,10 +25,14 @@ export class VirtualMember {
   readonly #hasPipeline: boolean;
 
   constructor(time: VirtualTime, hasPipeline: boolean) {
-    const image = new LocalCheckpoint();
+    const checkpoint = new LocalCheckpoint();
     const members = [{ id: 1, name: 'n1', etcdId: 1n, peerAddress: '127.0.0.1:1' }];
     const bootstrap = { clusterId: 1n, members, options: {} };
-    const stateMachine = createStateMachine({ extensions: [etcd.etcdExtension], image, bootstrap });
+    const stateMachine = createStateMachine({
+      extensions: [etcd.etcdExtension],
+      image: checkpoint,
+      bootstrap,
+    });
     const ports = { ...time.memberPorts, random: countingRandom() };
     const hello = encodeHello({
       member: 1,
@@ -39,7 +43,7 @@ export class VirtualMember {
       dataDirectory: '00000000-0000-4000-8000-000000000001',
       addresses: {},
     });
-    const replica = createLocalReplica({ stateMachine, image, hello, ...ports });
+    const replica = createLocalReplica({ stateMachine, checkpoint, hello, ...ports });
     replica.submit(encodeRaiseFeatureLevel(FEATURE_LEVEL));
     const server = new etcd.EtcdServer(
       replica,

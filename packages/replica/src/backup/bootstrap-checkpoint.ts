@@ -26,10 +26,10 @@ import {
 import { result, settled } from '../log/opened-log.ts';
 
 export interface BootstrapCheckpointOptions {
-  readonly images: CheckpointDirectory;
+  readonly checkpoints: CheckpointDirectory;
   /** Name of the new checkpoint. Leftovers of an earlier attempt are removed. */
-  readonly image: string;
-  readonly createStateMachine: (image: CheckpointSink) => StateMachine;
+  readonly checkpoint: string;
+  readonly createStateMachine: (checkpoint: CheckpointSink) => StateMachine;
   readonly clock: CheckpointWriterOptions['clock'];
 }
 
@@ -79,9 +79,9 @@ export class BootstrapCheckpoint {
   }
 
   static async begin(options: BootstrapCheckpointOptions): Promise<BootstrapCheckpoint> {
-    const { images, image } = options;
-    await settled((done) => images.remove(image, () => done(undefined)));
-    const store = await result<CheckpointStore>((done) => images.open(image, true, done));
+    const { checkpoints, checkpoint } = options;
+    await settled((done) => checkpoints.remove(checkpoint, () => done(undefined)));
+    const store = await result<CheckpointStore>((done) => checkpoints.open(checkpoint, true, done));
     return new BootstrapCheckpoint(store, options);
   }
 
@@ -90,8 +90,10 @@ export class BootstrapCheckpoint {
    * wrote. Let go of the machine that built it first, or the memory holds both states.
    */
   static async verify(options: BootstrapCheckpointOptions): Promise<void> {
-    const { images, image } = options;
-    const store = await result<CheckpointStore>((done) => images.open(image, false, done));
+    const { checkpoints, checkpoint } = options;
+    const store = await result<CheckpointStore>((done) =>
+      checkpoints.open(checkpoint, false, done),
+    );
     const outcome = await load(store, options.createStateMachine({ set: () => {} }));
     await settled((done) => store.close(done));
     if (outcome.kind === 'failed') throw new Error(outcome.error.message);

@@ -35,7 +35,7 @@ export interface ForceNewClusterOptions extends BootstrapCheckpointOptions {
   readonly openFormerLog: OpenLog;
   readonly openLog: OpenLog;
   /** Undefined if the member never wrote a checkpoint, so its log holds everything. */
-  readonly formerImage: string | undefined;
+  readonly formerCheckpoint: string | undefined;
   /** The member joined a running cluster, so its log cannot replace a damaged checkpoint. */
   readonly joined?: boolean;
   /** An entry that is known to be committed, although the log may not say so. */
@@ -132,19 +132,19 @@ async function beginWithCheckpoint(
 }
 
 async function copyCheckpoint(
-  { images, formerImage }: ForceNewClusterOptions,
+  { checkpoints, formerCheckpoint }: ForceNewClusterOptions,
   checkpoint: BootstrapCheckpoint,
 ): Promise<CheckpointPosition | undefined> {
-  if (formerImage === undefined) return undefined;
+  if (formerCheckpoint === undefined) return undefined;
   const former = await new Promise<CheckpointStore>((resolve, reject) => {
-    images.open(formerImage, false, (error, store) => {
+    checkpoints.open(formerCheckpoint, false, (error, store) => {
       if (error === undefined) return resolve(store);
       const isDamage = error.code === CHECKPOINT_DAMAGED || error.code === 'ENOENT';
       reject(new (isDamage ? DamagedCheckpointError : Error)(`${error.code}: ${error.message}`));
     });
   });
   try {
-    return await checkpoint.copy(former.snapshot(), `image ${formerImage}`);
+    return await checkpoint.copy(former.snapshot(), `checkpoint ${formerCheckpoint}`);
   } finally {
     await settled((done) => former.close(done));
   }

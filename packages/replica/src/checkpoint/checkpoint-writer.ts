@@ -228,7 +228,7 @@ export class CheckpointWriter implements CheckpointSink {
     const idle = this.#idle;
     this.#idle = undefined;
     if (idle === undefined) return;
-    probe('stopped while the image was drained');
+    probe('stopped while the checkpoint was drained');
     idle();
   }
 

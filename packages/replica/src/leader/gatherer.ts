@@ -137,7 +137,7 @@ export class Gatherer {
     const group = this.#takeRenewals(nowMs);
     if (group !== undefined) this.#proposer.takeRenewals(group);
     if (tickDue(engine, machine, clusterClock.now)) this.#proposer.takeTick();
-    const held = writer.backlogBytes > settings.imageBacklogBytesMax;
+    const held = writer.backlogBytes > settings.checkpointBacklogBytesMax;
     if (held) probe('proposals held');
     const waits = this.#host.arrivals.isSettling(nowMs) || held || this.#entryGrows(nowMs);
     const { queue } = this.#proposer;
@@ -160,11 +160,11 @@ export class Gatherer {
     if (departures === undefined || !this.#datesRuns) return;
     if (leader === settings.member) this.#proposer.queue.departed(leader, departures);
     else if (machine.featureLevel >= SINCE.orderedRenewals)
-      outbox.add(leader, { kind: 'gossip', door: DOUBTS, payload: encodeDoubts(departures) });
+      outbox.add(leader, { kind: 'gossip', topic: DOUBTS, payload: encodeDoubts(departures) });
     else
       outbox.add(leader, {
         kind: 'gossip',
-        door: DEPARTURES,
+        topic: DEPARTURES,
         payload: encodeDepartures(departures),
       });
   }

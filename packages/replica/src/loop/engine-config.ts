@@ -22,7 +22,7 @@ export function engineConfigOf(host: EngineHost): RaftConfig {
    */
   const isLastResort = (): boolean => {
     if (!host.leaderHealth.longWithoutLeader || log.lastIndex() < log.firstIndex()) return false;
-    probe('campaign without an image');
+    probe('campaign without a checkpoint');
     return true;
   };
   return {

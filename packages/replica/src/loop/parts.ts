@@ -158,7 +158,7 @@ export class Parts implements Host, Peers, Consensus, Data, Requests {
       clock: options.clock,
       sink: new AdapterSink(this),
       writer: () => this.writer,
-      backlogBytesMax: settings.imageBacklogBytesMax,
+      backlogBytesMax: settings.checkpointBacklogBytesMax,
       configured: (change) => this.membership.configured(change),
       applied: (index, entryBytes, hasCommands) => {
         this.hashChecks.applied(index);

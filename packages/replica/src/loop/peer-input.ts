@@ -149,10 +149,10 @@ export class PeerInput implements NetworkHandler {
         this.#parts.hashChecks.received(link.member, message);
         return;
       case 'gossip':
-        if (message.door === LOG_REPAIR) repair.received(link.member, message.payload);
-        else if (message.door === DOUBTS || message.door === DEPARTURES)
-          this.#doubts(link, message.door, message.payload);
-        else this.#gossip(link.member, message.door, message.payload);
+        if (message.topic === LOG_REPAIR) repair.received(link.member, message.payload);
+        else if (message.topic === DOUBTS || message.topic === DEPARTURES)
+          this.#doubts(link, message.topic, message.payload);
+        else this.#gossip(link.member, message.topic, message.payload);
         return;
       default:
         if (inquiry.holds(link.member, message)) return;

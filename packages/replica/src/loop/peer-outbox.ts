@@ -72,8 +72,7 @@ export class PeerOutbox {
 
   addGossip(linked: Iterable<MemberId>): void {
     for (const to of linked) {
-      for (const [topic, payload] of this.#gossip)
-        this.add(to, { kind: 'gossip', door: topic, payload });
+      for (const [topic, payload] of this.#gossip) this.add(to, { kind: 'gossip', topic, payload });
     }
     this.#gossip.clear();
   }

@@ -22,7 +22,7 @@ export function statusOf(parts: Parts): ReplicaStatus {
     appliedIndex: machine.appliedIndex,
     revision: machine.revision,
     logBytes: log.sizeBytes,
-    imageBytes: machine.liveBytes,
+    checkpointBytes: machine.liveBytes,
     pendingCommands: forwarder.pending.count,
     health: healthOf(parts),
     diskFull: parts.trust.outOfSpace,
@@ -47,9 +47,9 @@ function healthOf(parts: Parts): string {
   if (parts.stopped) return 'stopped';
   if (pausedFor !== undefined) return `log is being repaired: ${pausedFor.missing}`;
   if (!trust.mayVote) return 'damaged log';
-  if (checkpointLost) return 'image is being replaced';
+  if (checkpointLost) return 'checkpoint is being replaced';
   if (parts.scrubber.checkpointDamage !== '')
-    return `damaged image: ${parts.scrubber.checkpointDamage}`;
+    return `damaged checkpoint: ${parts.scrubber.checkpointDamage}`;
   if (trust.outOfSpace) return 'out of space';
   const stalledMs = parts.progress.stalledMs(parts.machine);
   if (stalledMs === 0) return 'ok';

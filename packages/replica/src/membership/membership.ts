@@ -93,7 +93,7 @@ export class MembershipKeeper {
   linkUp(id: MemberId): void {
     const payload = new Uint8Array();
     if (this.#host.checkpointLost) {
-      this.#host.outbox.add(id, { kind: 'gossip', door: STATELESS, payload });
+      this.#host.outbox.add(id, { kind: 'gossip', topic: STATELESS, payload });
     }
   }
 
@@ -115,7 +115,7 @@ export class MembershipKeeper {
       if (nowMs >= untilMs || !this.#host.isLinked(id)) this.#leaving.delete(id);
       else {
         const payload = new BinaryWriter(8).varint(id).take();
-        this.#host.outbox.add(id, { kind: 'gossip', door: FAREWELL, payload });
+        this.#host.outbox.add(id, { kind: 'gossip', topic: FAREWELL, payload });
       }
     }
   }

@@ -3,10 +3,10 @@ import type { MemberDirectory } from '../options.ts';
 
 export function memberDirectoryOf(directory: DataDirectory): MemberDirectory {
   return {
-    get image() {
-      return directory.image;
+    get checkpoint() {
+      return directory.checkpoint;
     },
     nextIncarnation: (done) => directory.nextIncarnation(done),
-    switchImage: (name, done) => directory.setImage(name, done),
+    switchCheckpoint: (name, done) => directory.setCheckpoint(name, done),
   };
 }

@@ -163,9 +163,10 @@ async function openLocked(
           createEngine: options.createEngine,
           network: mesh,
           openLog: openWal(files, { scheduler: nodeScheduler, clock: nodeClock, owner: directory }),
-          images: new LevelCheckpointDirectory(join(path, 'images')),
+          checkpoints: new LevelCheckpointDirectory(join(path, 'images')),
           directory: memberDirectoryOf(directory),
-          createStateMachine: (image) => createStateMachine({ extensions, image, bootstrap }),
+          createStateMachine: (checkpoint) =>
+            createStateMachine({ extensions, image: checkpoint, bootstrap }),
           hello: (next) =>
             encodeHello({
               member,

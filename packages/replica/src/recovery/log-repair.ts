@@ -212,7 +212,7 @@ export class LogRepair {
   }
 
   #send(to: MemberId, payload: Uint8Array): void {
-    this.#host.outbox.add(to, { kind: 'gossip', door: LOG_REPAIR, payload });
+    this.#host.outbox.add(to, { kind: 'gossip', topic: LOG_REPAIR, payload });
     this.#host.wake();
   }
 

@@ -262,7 +262,7 @@ function isBefore(one: Position, other: Position): boolean {
 
 const gossip = (topic: string, payload: Uint8Array): PeerMessage => ({
   kind: 'gossip',
-  door: topic,
+  topic,
   payload,
 });
 

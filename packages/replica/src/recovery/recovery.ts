@@ -93,8 +93,8 @@ class Recovery {
   }
 
   #openCheckpoint(): void {
-    const { directory, images } = this.#options;
-    const name = directory.image;
+    const { directory, checkpoints } = this.#options;
+    const name = directory.checkpoint;
     if (name === undefined) {
       createCheckpoint(this.#options, 'image-1', (error, store) => {
         if (error !== undefined) this.#fail(error);
@@ -102,7 +102,7 @@ class Recovery {
       });
       return;
     }
-    images.open(name, false, (error, store) => {
+    checkpoints.open(name, false, (error, store) => {
       if (error?.code === 'ENOENT') {
         // A crash came between setting it aside and activating an empty one.
         this.#startAfresh(name, 'it is missing');
@@ -170,14 +170,14 @@ class Recovery {
 
   /** Keeps the records for inspection and starts from nothing. */
   #setAside(name: string, store: CheckpointStore | undefined, reason: string): void {
-    const { images, log } = this.#options;
-    probe('image set aside');
+    const { checkpoints, log } = this.#options;
+    probe('checkpoint set aside');
     log?.(`checkpoint ${name} is set aside: ${reason}`);
     if (this.#hasNobody(name, reason)) return;
     const close = (done: () => void) => (store === undefined ? done() : store.close(done));
     close(() => {
-      images.remove(`${name}-damaged`, () => {
-        images.rename(name, `${name}-damaged`, (error) => {
+      checkpoints.remove(`${name}-damaged`, () => {
+        checkpoints.rename(name, `${name}-damaged`, (error) => {
           if (error !== undefined) {
             this.#fail(error);
             return;
@@ -279,14 +279,14 @@ export function openWriter(
 ): CheckpointWriter {
   return new CheckpointWriter(store, {
     clock: options.clock,
-    flushMs: settings.imageFlushMs,
-    intervalsMax: settings.imageFlushIntervalsMax,
+    flushMs: settings.checkpointFlushMs,
+    intervalsMax: settings.checkpointFlushIntervalsMax,
     growthBytes: settings.flushGrowthBytes,
     renewalsMs: settings.renewalsFlushMs,
-    backlogBytesMax: settings.imageBacklogBytesMax,
-    flushBytes: settings.imageFlushBytes,
-    syncMs: settings.imageSyncMs,
-    syncBytes: settings.imageSyncBytes,
+    backlogBytesMax: settings.checkpointBacklogBytesMax,
+    flushBytes: settings.checkpointFlushBytes,
+    syncMs: settings.checkpointSyncMs,
+    syncBytes: settings.checkpointSyncBytes,
     syncing: () => handlers.checkpointSyncing?.(),
     written: (durable) => handlers.checkpointWritten(durable),
     failed: (error) => handlers.failed(error),
@@ -304,14 +304,14 @@ function createCheckpoint(
   name: string,
   done: (error: FileError | undefined, store: CheckpointStore) => void,
 ): void {
-  const { images, directory } = options;
-  images.remove(name, () => {
-    images.open(name, true, (error, store) => {
+  const { checkpoints, directory } = options;
+  checkpoints.remove(name, () => {
+    checkpoints.open(name, true, (error, store) => {
       if (error !== undefined) {
         done(error, store);
         return;
       }
-      directory.switchImage(name, (failed) => done(failed, store));
+      directory.switchCheckpoint(name, (failed) => done(failed, store));
     });
   });
 }

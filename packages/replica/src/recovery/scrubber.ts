@@ -150,7 +150,7 @@ export class Scrubber {
   }
 
   #foundCheckpointDamage(reason: string): void {
-    probe('scrubbing found damage in the image');
+    probe('scrubbing found damage in the checkpoint');
     this.#damages += 1;
     this.#checkpointDamage = reason;
     this.#host.options.log?.(`the checkpoint is damaged: ${reason}`);

@@ -73,7 +73,7 @@ export class SnapshotInstall {
       this.#done('overtaken by the log');
       return;
     }
-    host.options.directory.switchImage(this.#name, (error) => {
+    host.options.directory.switchCheckpoint(this.#name, (error) => {
       if (host.stopped) return;
       if (error !== undefined) host.fatal(new Error(`data directory: ${error.message}`));
       else this.#activate(machine, writer);

@@ -308,8 +308,8 @@ export class SnapshotTransfer {
     probe('snapshot receive begun');
     this.#log(`receiving snapshot at index ${meta.index} from ${host.nameOf(from)}`);
     this.#reportedMs = host.nowMs;
-    const { directory, images } = host.options;
-    const name = nextCheckpointName(directory.image ?? 'image-0');
+    const { directory, checkpoints } = host.options;
+    const name = nextCheckpointName(directory.checkpoint ?? 'image-0');
     this.#checkpointName = name;
     const receiver = new SnapshotReceiver({
       from,
@@ -323,8 +323,8 @@ export class SnapshotTransfer {
       failed: (reason, store) => this.#failed(receiver, reason, store),
     });
     this.#receiver = receiver;
-    images.remove(name, () => {
-      images.open(name, true, (error, store) => {
+    checkpoints.remove(name, () => {
+      checkpoints.open(name, true, (error, store) => {
         if (host.stopped) return;
         if (error !== undefined) receiver.fail(`cannot create the checkpoint: ${error.message}`);
         else receiver.opened(store);
@@ -336,7 +336,7 @@ export class SnapshotTransfer {
     const host = this.#host;
     if (host.stopped) return;
     const { from, stream, meta } = receiver;
-    const former = host.options.directory.image;
+    const former = host.options.directory.checkpoint;
     this.#receiver = undefined;
     invariant(!this.#installing, 'two snapshots are installed at once');
     if (host.checkpointLost && host.leaderHealth.lastResortFailed) {
@@ -353,7 +353,7 @@ export class SnapshotTransfer {
         return;
       }
       host.outbox.add(from, { kind: 'snapshot-installed', stream, index: meta.index });
-      if (former !== undefined) host.options.images.remove(former, () => {});
+      if (former !== undefined) host.options.checkpoints.remove(former, () => {});
       host.wake();
     });
     install.begin(store);
@@ -370,6 +370,6 @@ export class SnapshotTransfer {
       if (this.#receiver === receiver) this.#receiver = undefined;
     };
     if (store === undefined) over();
-    else store.close(() => host.options.images.remove(name, over));
+    else store.close(() => host.options.checkpoints.remove(name, over));
   }
 }

@@ -49,7 +49,7 @@ export interface LocalReplicaOptions {
   readonly clock: Clock;
   readonly scheduler: Scheduler;
   /** The machine's checkpoint sink, from which history values are read. */
-  readonly image?: LocalCheckpoint;
+  readonly checkpoint?: LocalCheckpoint;
   readonly member?: MemberId;
   readonly incarnation?: Incarnation;
   /** Encoded `hello` that opens the incarnation; left out: one without addresses is made. */
@@ -185,14 +185,14 @@ class LocalMember implements LocalReplica, ApplySink {
   }
 
   readHistory(references: readonly HistoryReference[], done: HistoryDone): void {
-    const { image = new LocalCheckpoint(), scheduler } = this.#options;
-    const answer = readLocalHistory(image, this.state, references);
+    const { checkpoint = new LocalCheckpoint(), scheduler } = this.#options;
+    const answer = readLocalHistory(checkpoint, this.state, references);
     scheduler.post(() => answer(done));
   }
 
-  viewImage(done: CheckpointViewDone): void {
-    const { image = new LocalCheckpoint(), scheduler } = this.#options;
-    const view = image.view(scheduler);
+  viewCheckpoint(done: CheckpointViewDone): void {
+    const { checkpoint = new LocalCheckpoint(), scheduler } = this.#options;
+    const view = checkpoint.view(scheduler);
     scheduler.post(() => done(undefined, view));
   }
 
@@ -217,7 +217,7 @@ class LocalMember implements LocalReplica, ApplySink {
       appliedIndex: state.appliedIndex,
       revision: state.revision,
       logBytes: 0,
-      imageBytes: 0,
+      checkpointBytes: 0,
       pendingCommands: this.#pending.count,
       health: 'ok',
       configuration: wantedConfiguration(state.members()),

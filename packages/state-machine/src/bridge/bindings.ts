@@ -101,11 +101,6 @@ export class BindingIndex implements KeyspaceIndex<readonly BoundPlace[]> {
     return undefined;
   }
 
-  /** @deprecated Use `placeAt`. */
-  spotAt(keyspace: number, location: ByteString): LockPlace | undefined {
-    return this.placeAt(keyspace, location);
-  }
-
   /** The place whose location is `key` up to one of its slashes. Ignores bindings with `*`. */
   placeAbove(keyspace: number, key: ByteString): LockPlace | undefined {
     const exact = this.#exact.get(keyspace);

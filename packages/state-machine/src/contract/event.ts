@@ -41,8 +41,8 @@ export interface LeaseEndedEvent {
 
 /** A message from a procedure or hook to its adapter on every member, such as a watch event. */
 export interface AdapterEvent {
-  readonly kind: 'door';
-  readonly door: string;
+  readonly kind: 'adapter';
+  readonly protocol: string;
   readonly payload: unknown;
   /** Not every member or release emits it, so apply must not depend on its presence. */
   readonly isOptional?: true;

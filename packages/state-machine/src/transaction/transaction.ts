@@ -411,8 +411,8 @@ export class MachineTransaction extends StoreReader implements Transaction {
 
   emit(protocol: string, payload: unknown, isOptional?: true): void {
     // A spread would take longer than the rest of this call, and each Redis write has an event.
-    if (isOptional) this.tell({ kind: 'door', door: protocol, payload, isOptional });
-    else this.tell({ kind: 'door', door: protocol, payload });
+    if (isOptional) this.tell({ kind: 'adapter', protocol, payload, isOptional });
+    else this.tell({ kind: 'adapter', protocol, payload });
   }
 
   get stepsLeft(): number {

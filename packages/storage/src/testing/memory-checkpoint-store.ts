@@ -97,7 +97,7 @@ function applyBatch(records: Records, batch: Batch): void {
 
 /** The disk under in-memory checkpoints. It outlives the directories mounted on it. */
 export class MemoryCheckpointDisk {
-  readonly images = new Map<string, MemoryCheckpoint>();
+  readonly checkpoints = new Map<string, MemoryCheckpoint>();
   readonly random: Random;
   readonly scheduler: Scheduler;
   /** Called before each write and directory operation; may crash the disk. */
@@ -124,25 +124,25 @@ export class MemoryCheckpointDisk {
 
   /** Copies the checkpoints as reads see them onto an empty disk, durably. */
   copyTo(target: MemoryCheckpointDisk): void {
-    for (const [name, { records }] of this.images) {
+    for (const [name, { records }] of this.checkpoints) {
       const copy = new MemoryCheckpoint();
       copy.records = new Map(records);
       copy.durable = new Map(records);
-      target.images.set(name, copy);
+      target.checkpoints.set(name, copy);
     }
   }
 
   crash(): void {
     this.#life += 1;
     this.failNextWrite = undefined;
-    for (const checkpoint of this.images.values()) checkpoint.crash(this.random);
+    for (const checkpoint of this.checkpoints.values()) checkpoint.crash(this.random);
   }
 
   /** Kills only the process, so unsynced batches survive. */
   kill(): void {
     this.#life += 1;
     this.failNextWrite = undefined;
-    for (const checkpoint of this.images.values()) checkpoint.isOpen = false;
+    for (const checkpoint of this.checkpoints.values()) checkpoint.isOpen = false;
   }
 }
 
@@ -166,12 +166,13 @@ export class MemoryCheckpointDirectory implements CheckpointDirectory {
   ): void {
     let store: MemoryCheckpointStore | undefined;
     const effect = (): FileError | undefined => {
-      const { images } = this.#disk;
-      if (create && images.has(name)) return { code: 'EEXIST', message: `image ${name} exists` };
-      if (create) images.set(name, new MemoryCheckpoint());
-      const checkpoint = images.get(name);
+      const { checkpoints } = this.#disk;
+      if (create && checkpoints.has(name))
+        return { code: 'EEXIST', message: `checkpoint ${name} exists` };
+      if (create) checkpoints.set(name, new MemoryCheckpoint());
+      const checkpoint = checkpoints.get(name);
       if (checkpoint === undefined) return missing(name);
-      if (checkpoint.isOpen) return { code: 'EBUSY', message: `image ${name} is open` };
+      if (checkpoint.isOpen) return { code: 'EBUSY', message: `checkpoint ${name} is open` };
       checkpoint.open();
       store = new MemoryCheckpointStore(this.#disk, checkpoint, name);
       return undefined;
@@ -181,8 +182,8 @@ export class MemoryCheckpointDirectory implements CheckpointDirectory {
 
   remove(name: string, done: Done): void {
     const effect = (): FileError | undefined => {
-      if (this.#disk.images.get(name)?.isOpen === true) return open(name);
-      this.#disk.images.delete(name);
+      if (this.#disk.checkpoints.get(name)?.isOpen === true) return open(name);
+      this.#disk.checkpoints.delete(name);
       return undefined;
     };
     this.#run('remove', name, effect, done);
@@ -190,12 +191,13 @@ export class MemoryCheckpointDirectory implements CheckpointDirectory {
 
   rename(from: string, to: string, done: Done): void {
     const effect = (): FileError | undefined => {
-      const checkpoint = this.#disk.images.get(from);
+      const checkpoint = this.#disk.checkpoints.get(from);
       if (checkpoint === undefined) return missing(from);
       if (checkpoint.isOpen) return open(from);
-      if (this.#disk.images.has(to)) return { code: 'EEXIST', message: `image ${to} exists` };
-      this.#disk.images.delete(from);
-      this.#disk.images.set(to, checkpoint);
+      if (this.#disk.checkpoints.has(to))
+        return { code: 'EEXIST', message: `checkpoint ${to} exists` };
+      this.#disk.checkpoints.delete(from);
+      this.#disk.checkpoints.set(to, checkpoint);
       return undefined;
     };
     this.#run('rename', from, effect, done);
@@ -213,11 +215,11 @@ export class MemoryCheckpointDirectory implements CheckpointDirectory {
 }
 
 function missing(name: string): FileError {
-  return { code: 'ENOENT', message: `no image ${name}` };
+  return { code: 'ENOENT', message: `no checkpoint ${name}` };
 }
 
 function open(name: string): FileError {
-  return { code: 'EBUSY', message: `image ${name} is open` };
+  return { code: 'EBUSY', message: `checkpoint ${name} is open` };
 }
 
 export class MemoryCheckpointStore implements CheckpointStore {

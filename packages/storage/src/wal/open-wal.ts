@@ -60,7 +60,7 @@ export function openWal(fileSystem: FileSystem, options: WalOptions): OpenLog {
     anchorIntervalMs: 1000,
     spaceRetryMs: 1000,
     // The first checkpoint is activated only after the log was created.
-    mustExist: options.owner?.image !== undefined,
+    mustExist: options.owner?.checkpoint !== undefined,
     ...options,
   };
   return (identity, bootstrap, handlers, done) => {

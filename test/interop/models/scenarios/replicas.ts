@@ -29,7 +29,7 @@ export class Replicas {
   readonly #termStarts = new Map<number, { lastTerm: number | undefined; end: number }>();
 
   constructor(members = 3) {
-    this.#world = new World({ members, wal: true, tuning: { imageFlushMs: 1_000_000 } });
+    this.#world = new World({ members, wal: true, tuning: { checkpointFlushMs: 1_000_000 } });
     for (const member of this.#world.members) this.#intercept(member);
     this.#run();
     this.campaign(A);

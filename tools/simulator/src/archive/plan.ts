@@ -61,7 +61,7 @@ export function drawBackup(
   const settings = {
     ...drawn,
     ...{ members, tuning, heartbeatMs: 500, electionMs: 2500, faultsMs: FAULTS_MS },
-    ...{ clientsPerNode: 0, doorClients: 0, bridgedClients: 0, consulClients: 0 },
+    ...{ clientsPerNode: 0, adapterClients: 0, bridgedClients: 0, consulClients: 0 },
     ...{ carelessClients: 0, preferredLeaders: '', setsFirstLevel: true },
     weather: { ...drawn.weather, tailShare: 0, lossShare: 0, ghostShare: 0 },
     backup: { schedule, kinds, writesUntilMs },

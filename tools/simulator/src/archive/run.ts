@@ -219,8 +219,8 @@ export class ArchiveRun {
         scheduler: { post: queueMicrotask },
       });
       const checkpoint = await BootstrapCheckpoint.begin({
-        images: disk.mount(),
-        image: 'restored',
+        checkpoints: disk.mount(),
+        checkpoint: 'restored',
         clock: node.clock.clockOf(beginLife(0)),
         createStateMachine: (sink) => makeStateMachine(sink, this.#settings),
       });

@@ -30,7 +30,7 @@ export function drawCallers(world: World, draw: DrawCallers): Settings {
   const { programs, kinds, habits, heldLevel, isStrict, logEntriesMax, ...settings } = chosen;
   return {
     ...{ clockRates, electionMs, diskMeanUs, logCacheBytes },
-    ...{ clientsPerNode: 0, doorClients: 0, scriptClients: 0, pipeline: 1, thinkMs: 0 },
+    ...{ clientsPerNode: 0, adapterClients: 0, scriptClients: 0, pipeline: 1, thinkMs: 0 },
     ...{ faultsMs: 25_000, heartbeatMs: 100, segmentBytes: 131_072, timerGranularityMs: 0 },
     ...settings,
     tuning: { deferralMs: 5, logEntriesMax, logEntriesTrailing: 5 },

@@ -11,7 +11,7 @@ export const TRIGGERS = [
   'snapshot stream begun',
   'snapshot receive begun',
   'snapshot installed',
-  'image set aside',
+  'checkpoint set aside',
   'incarnation expired',
   'leader link lost',
   'hand-over',

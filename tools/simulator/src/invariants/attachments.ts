@@ -49,7 +49,7 @@ export class Attachments {
 
   #transaction({ events }: AppliedTransaction): void {
     for (const event of events) {
-      if (event.kind !== 'door' || event.door !== ZOOKEEPER_PROTOCOL) continue;
+      if (event.kind !== 'adapter' || event.protocol !== ZOOKEEPER_PROTOCOL) continue;
       const payload = event.payload as ZookeeperEvent;
       if (payload.kind === 'attached') this.#newest.set(payload.lease, payload.epoch);
     }

@@ -200,8 +200,8 @@ function digestEvent(digest: number, event: StateEvent): number {
       return mixText(digest, `clear ${event.keyspace.id} ${event.revision}`);
     case 'lease-ended':
       return mixText(digest, `lease ${event.lease.handle} ${event.cause}`);
-    case 'door':
-      return mixText(digest, `door ${event.door} ${textOf(event.payload)}`);
+    case 'adapter':
+      return mixText(digest, `adapter ${event.protocol} ${textOf(event.payload)}`);
     case 'waiter':
       return mixText(digest, `waiter ${event.waiter.id} ${event.outcome} ${textOf(event.result)}`);
   }

@@ -31,7 +31,7 @@ export class Messages {
     history.listeners.push({
       transaction: ({ events }) => {
         for (const event of events) {
-          if (event.kind !== 'door' || event.door !== REDIS_PROTOCOL) continue;
+          if (event.kind !== 'adapter' || event.protocol !== REDIS_PROTOCOL) continue;
           this.#said(event.payload as RedisEvent);
         }
       },

@@ -109,7 +109,7 @@ export class CopyWatch implements Observer {
 
   #notePositions(life: Life, frame: Uint8Array): void {
     for (const message of decodeFrame(frame)) {
-      if (message.kind !== 'gossip' || message.door !== POSITION) continue;
+      if (message.kind !== 'gossip' || message.topic !== POSITION) continue;
       this.#positions.set(life, readPosition(new BinaryReader(message.payload)));
     }
   }

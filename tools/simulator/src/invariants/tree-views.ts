@@ -62,7 +62,7 @@ export class TreeViews {
 
   #transaction({ events }: AppliedTransaction): void {
     for (const event of events) {
-      if (event.kind !== 'door' || event.door !== ZOOKEEPER_PROTOCOL) continue;
+      if (event.kind !== 'adapter' || event.protocol !== ZOOKEEPER_PROTOCOL) continue;
       const payload = event.payload as ZookeeperEvent;
       if (payload.kind !== 'node') continue;
       const { type, path, zxid } = payload;

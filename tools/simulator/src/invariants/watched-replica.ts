@@ -88,8 +88,8 @@ export class WatchedReplica implements Replica {
   readHistory(...[references, done]: Parameters<Replica['readHistory']>): void {
     this.#replica.readHistory(references, done);
   }
-  viewImage(...[done]: Parameters<Replica['viewImage']>): void {
-    this.#replica.viewImage(done);
+  viewCheckpoint(...[done]: Parameters<Replica['viewCheckpoint']>): void {
+    this.#replica.viewCheckpoint(done);
   }
   subscribe(sink: EventSink): () => void {
     if (!this.#watch.isAlwaysIdle) return this.#replica.subscribe(sink);

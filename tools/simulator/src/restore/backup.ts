@@ -26,7 +26,7 @@ export class BackupJob {
     const node = this.#nodes[turn % this.#nodes.length]!;
     const { replica, life } = node;
     if (!node.isUp || !replica?.serving || node.damaged) return;
-    replica.viewImage((refusal, view) => {
+    replica.viewCheckpoint((refusal, view) => {
       if (refusal !== undefined) return;
       const rows = new Map<ByteString, Uint8Array>();
       const read = (): void =>

@@ -27,7 +27,7 @@ import type { Survivor } from './survivor.ts';
 
 const UNHEARD: ApplySink = { wanted: () => false, result() {}, renewed() {}, transaction() {} };
 const POSITION = toByteString(POSITION_KEY);
-const IMAGE = 'image-1';
+const CHECKPOINT = 'image-1';
 
 /** A backup that is being turned into the first checkpoint of a new cluster. */
 export class RestoredState {
@@ -97,7 +97,7 @@ export class RestoredState {
     const rows = [...this.#rows].map(([key, value]) => ({ key: fromByteString(key), value }));
     rows.push({ key: POSITION_KEY, value: encodePosition(position) });
     const disk = new OfflineDisk(world, node);
-    const store = disk.openCheckpoint(IMAGE, true);
+    const store = disk.openCheckpoint(CHECKPOINT, true);
     disk.call((done) => store.write(rows, true, done));
     disk.call((done) => store.close(done));
 
@@ -115,7 +115,12 @@ export class RestoredState {
     disk.call((done) => log.close(done));
 
     const identity = { cluster: CLUSTER, member: node.id, localUndone: machine.localUndone };
-    const owner = { ...identity, uuid: node.dataDirectory, name: `n${node.id}`, image: IMAGE };
+    const owner = {
+      ...identity,
+      uuid: node.dataDirectory,
+      name: `n${node.id}`,
+      checkpoint: CHECKPOINT,
+    };
     const directory = disk.call<DataDirectory>((done) =>
       DataDirectory.create(disk.files, owner, done),
     );

@@ -19,10 +19,8 @@ type Page = readonly { key: Uint8Array; value: Uint8Array }[];
 
 export function readSurvivor(world: World, node: SimNode, configuration: Configuration): Survivor {
   const disk = new OfflineDisk(world, node);
-  const { image, identity } = disk.call<DataDirectory>((done) =>
-    DataDirectory.open(disk.files, done),
-  );
-  const rows = disk.openCheckpoint(image!, false).snapshot();
+  const directory = disk.call<DataDirectory>((done) => DataDirectory.open(disk.files, done));
+  const rows = disk.openCheckpoint(directory.checkpoint!, false).snapshot();
   const checkpoint = new Map<ByteString, Uint8Array>();
   const nextPage = (): Page => disk.call((done) => rows.next(PAGE_BYTES, done));
   for (let page = nextPage(); page.length > 0; page = nextPage()) {
@@ -37,5 +35,6 @@ export function readSurvivor(world: World, node: SimNode, configuration: Configu
     else entries.push(...more);
   }
   disk.close();
-  return { member: node.id, checkpoint, entries, hardState, localUndone: identity.localUndone };
+  const { localUndone } = directory.identity;
+  return { member: node.id, checkpoint, entries, hardState, localUndone };
 }

@@ -116,7 +116,7 @@ export class Workload {
       clients.push(new RedisScriptClient(context(`script${i}`)));
       clients.push(new RedisSubscriber(context(`listener${i}`), true));
     }
-    for (let i = 0; i < settings.doorClients; i++) {
+    for (let i = 0; i < settings.adapterClients; i++) {
       clients.push(new RedisDataClient(context(`data${i}`)));
       clients.push(new RedisLockClient(context(`lock${i}`)));
       clients.push(new ZooKeeperTreeClient(context(`tree${i}`)));
@@ -126,7 +126,7 @@ export class Workload {
       clients.push(new EtcdWatcher(context(`watcher${i}`)));
       clients.push(new RedisSubscriber(context(`ear${i}`), world.seed % 2 === 0));
     }
-    const repeating = settings.doorClients > 0 ? (settings.repeatingClients ?? 0) : 0;
+    const repeating = settings.adapterClients > 0 ? (settings.repeatingClients ?? 0) : 0;
     for (let i = 0; i < repeating; i++) {
       clients.push(new RedisRepeatingClient(context(`repeater${i}`)));
     }

@@ -148,8 +148,8 @@ async function inScratchDirectory<T>(use: (options: ScratchOptions) => Promise<T
   const dismiss = onInterrupt(remove);
   try {
     return await use({
-      images: new LevelCheckpointDirectory(directory, { waitsForSpace: false }),
-      image: 'scratch',
+      checkpoints: new LevelCheckpointDirectory(directory, { waitsForSpace: false }),
+      checkpoint: 'scratch',
       clock: nodeClock,
       createStateMachine: (sink) =>
         createStateMachine({

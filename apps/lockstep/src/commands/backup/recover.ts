@@ -99,7 +99,7 @@ async function recoverLocked(flags: RecoverFlags): Promise<void> {
   const token = `${RECOVERED_TOKEN}${randomUUID()}`;
   const initial = parseInitialCluster(`${identity.name}=${address}`, token, identity.name);
   const cluster = hex64(initial.clusterId);
-  const [log, checkpoint] = [`wal-${cluster}`, nextCheckpoint(directory.image)];
+  const [log, checkpoint] = [`wal-${cluster}`, nextCheckpoint(directory.checkpoint)];
   rmSync(join(dataDir, log), { recursive: true, force: true });
   const { members: first, token: firstToken, ids: firstIds } = identity.formation ?? UNKNOWN;
   const bootstrap = parseInitialCluster(first, firstToken, identity.name, firstIds);
@@ -114,14 +114,14 @@ async function recoverLocked(flags: RecoverFlags): Promise<void> {
       openFormerLog: openWal(fileSystem, {
         ...ports,
         directory: identity.log ?? 'wal',
-        mustExist: directory.image !== undefined,
+        mustExist: directory.checkpoint !== undefined,
         checkedAgainst: directory,
       }),
       openLog: openWal(fileSystem, { ...ports, directory: log }),
-      images: new LevelCheckpointDirectory(join(dataDir, 'images'), { waitsForSpace: false }),
-      formerImage: directory.image,
+      checkpoints: new LevelCheckpointDirectory(join(dataDir, 'images'), { waitsForSpace: false }),
+      formerCheckpoint: directory.checkpoint,
       joined: firstIds !== undefined,
-      image: checkpoint,
+      checkpoint,
       createStateMachine: (sink) =>
         createStateMachine({
           extensions: EXTENSIONS,
@@ -169,20 +169,21 @@ async function recoverLocked(flags: RecoverFlags): Promise<void> {
     cluster,
     formation: { members: initial.text, token, ids },
     log,
-    image: checkpoint,
+    checkpoint,
     restoredIndex,
     restoredAbove,
     restoredFloor: floor.revision,
     localUndone: made.localUndone,
   };
   await new Promise<void>((resolve, reject) =>
-    directory.refound(to, (error) => (error === undefined ? resolve() : reject(error))),
+    directory.forceNewCluster(to, (error) => (error === undefined ? resolve() : reject(error))),
   );
   const { revisionBefore, revision } = made;
   for (const line of describeSkipped(skipped)) say(line);
   const report = { name: identity.name, dataDir, cluster, address, revisionBefore, revision };
   if (json) printJson({ ...report, ...(skipFailed && { skipped: skipped.map(describeStep) }) });
-  else console.log(conclusion(identity, { ...made, cluster, address, floor }, directory.image));
+  else
+    console.log(conclusion(identity, { ...made, cluster, address, floor }, directory.checkpoint));
 }
 
 /** `image-7` follows `image-6`. */

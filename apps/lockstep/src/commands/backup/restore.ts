@@ -129,8 +129,8 @@ async function restoreLocked(
   const ids: number[] = [];
   const progress = new Progress('Restoring', { unit: 'bytes', total: file.sizeBytes });
   const { localUndone, ...made } = await restore({
-    images: new LevelCheckpointDirectory(join(directory, 'images'), { waitsForSpace: false }),
-    image: CHECKPOINT,
+    checkpoints: new LevelCheckpointDirectory(join(directory, 'images'), { waitsForSpace: false }),
+    checkpoint: CHECKPOINT,
     createStateMachine: (sink) =>
       createStateMachine({
         extensions: EXTENSIONS,
@@ -168,7 +168,7 @@ async function restoreLocked(
     member: made.member,
     cluster: hex64(clusterId),
     formation: { members: given.text, token, ids },
-    image: CHECKPOINT,
+    checkpoint: CHECKPOINT,
     restoredIndex: made.index,
     restoredFloor: floor.revision,
     localUndone,

@@ -446,7 +446,7 @@ export function openMember(
           directory: data.directory.identity.log ?? 'wal',
           owner: data.directory,
         }),
-        images: data.checkpoints,
+        checkpoints: data.checkpoints,
         directory: memberDirectoryOf(data.directory),
         createStateMachine: (sink) =>
           createStateMachine({ extensions, image: sink, bootstrap, localUndone }),

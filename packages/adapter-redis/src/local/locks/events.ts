@@ -87,7 +87,7 @@ export class LockEvents {
   }
 
   #other(event: StateEvent): void {
-    if (event.kind === 'door' && event.door === REDIS_PROTOCOL) {
+    if (event.kind === 'adapter' && event.protocol === REDIS_PROTOCOL) {
       const payload = event.payload as RedisEvent;
       if (payload.kind !== 'queued') return;
       this.#observer.queued(lockKey(payload.db, payload.key), payload.owner, undefined);

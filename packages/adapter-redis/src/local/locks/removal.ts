@@ -108,7 +108,7 @@ function search({ events }: AppliedTransaction): Findings {
   searched = { events, forced: undefined, endsLease: false };
   for (const event of events) {
     if (event.kind === 'lease-ended') searched.endsLease = true;
-    if (event.kind !== 'door' || event.door !== REDIS_PROTOCOL) continue;
+    if (event.kind !== 'adapter' || event.protocol !== REDIS_PROTOCOL) continue;
     const payload = event.payload as RedisEvent;
     if (payload.kind !== 'forced') continue;
     searched.forced ??= new NameMap();

@@ -40,7 +40,7 @@ export function mark(tx: Transaction, what: KeyMark | MemberMark): void {
 }
 
 export const markOf = (event: StateEvent): KeyMark | MemberMark | undefined =>
-  event.kind === 'door' && event.door === MARK
+  event.kind === 'adapter' && event.protocol === MARK
     ? (event.payload as KeyMark | MemberMark)
     : undefined;
 

@@ -47,7 +47,9 @@ export function markSkipped(
 
 /** The hashes of either mark. */
 export const overwritesOf = (event: StateEvent): readonly number[] | undefined =>
-  event.kind === 'door' && event.door === OVERWRITES ? (event.payload as number[]) : undefined;
+  event.kind === 'adapter' && event.protocol === OVERWRITES
+    ? (event.payload as number[])
+    : undefined;
 
 /** A command's overwrites, if newer ones have replaced them all. */
 export function replacedOverwrites(
