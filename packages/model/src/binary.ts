@@ -160,9 +160,14 @@ export class BinaryWriter {
     return taken;
   }
 
-  /** Returns the bytes written so far, valid until the next write, and empties the writer. */
+  /** The bytes written so far, valid until the next write. */
+  peek(): Uint8Array {
+    return new BufferView(this.#memory, this.#start, this.length);
+  }
+
+  /** Like `peek`, and empties the writer. */
   view(): Uint8Array {
-    const written = new BufferView(this.#memory, this.#start, this.length);
+    const written = this.peek();
     this.#end = this.#start;
     return written;
   }

@@ -12,7 +12,11 @@ import type {
   Scheduler,
 } from '@lockstep/model';
 import type { Configuration } from '@lockstep/raft';
-import type { CheckpointSink, StateMachine } from '@lockstep/state-machine';
+import {
+  type CheckpointSink,
+  HASH_CHECK_ENTRIES,
+  type StateMachine,
+} from '@lockstep/state-machine';
 import type { LogIdentity, OpenLog } from '@lockstep/storage';
 import type { ReplicaObserver } from './contract.ts';
 import type { CreateEngine } from './engine.ts';
@@ -159,7 +163,7 @@ export const DEFAULT_TUNING: Tuning = {
   forwardBytesMax: 16 * 1024 * 1024,
   scrubBytesPerSecond: 1024 * 1024,
   scrubIntervalMs: 10 * 60 * 1000,
-  hashCheckEntries: 10_000,
+  hashCheckEntries: HASH_CHECK_ENTRIES,
   appendBytesMax: 1 * MIB,
   appendEntriesMax: 1024,
   inflightAppendsMax: 256,

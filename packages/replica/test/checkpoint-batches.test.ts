@@ -53,7 +53,7 @@ describe('the checkpoint writer', () => {
     return { time, writer, batches, pending, durable, entry };
   }
 
-  it('coalesces per key for a while and cuts only at the end of an entry', () => {
+  it('gathers rows for a while and cuts only at the end of an entry', () => {
     const { time, writer, batches, pending, entry } = writing();
     entry(1, 'k1', 'k2');
     entry(2, 'k1');
@@ -63,7 +63,7 @@ describe('the checkpoint writer', () => {
     expect(batches).toEqual([]);
     writer.entryDone({ index: 3, term: 1, configuration });
     time.advance(100);
-    expect(batches).toEqual([{ sync: true, index: 3, keys: ['k1', 'k2', 'k3'] }]);
+    expect(batches).toEqual([{ sync: true, index: 3, keys: ['k1', 'k2', 'k1', 'k3'] }]);
     expect(toByteString(writer.unflushed('k1')!)).toBe('value of 2');
     pending.shift()!(undefined);
     expect(writer.unflushed('k1')).toBe(null);

@@ -1,4 +1,5 @@
 export { FEATURE_LEVEL, FEATURE_LEVEL_OLDEST } from '@lockstep/model';
+export { failedStepOf } from './apply/steps.ts';
 export { Allowance, allowancesOf, encodeAllow } from './bridge/allowances.ts';
 export {
   BINDINGS as BRIDGE_BINDINGS,
@@ -97,14 +98,15 @@ export {
   storedText,
   withValue,
 } from './records/record.ts';
-export { failedStepOf } from './steps.ts';
 export { liveBytesMax, memoryLimitOf } from './store/capacity.ts';
+export { HASH_CHECK_ENTRIES } from './store/hash-ring.ts';
 export {
   compactAutomatically,
   compactedChanges,
   oldBytesPerFreeByte,
 } from './store/history-room.ts';
 export { type LevelHold, levelError, levelHold } from './store/level-hold.ts';
+export { CHECKPOINT_FORMAT } from './store/meta-row.ts';
 export { acceptedValues, acceptsOption } from './store/option-range.ts';
 export {
   BACKUP_EXPECTED_OPTION,
@@ -117,7 +119,6 @@ export {
   TRANSACTION_STEPS_OPTION,
 } from './store/option-table.ts';
 export { keysAtMost } from './store/range-size.ts';
-export { CHECKPOINT_FORMAT } from './store/store.ts';
 export { COMMAND_PARTS, encodePart } from './system/command-parts.ts';
 export { encodeForceNewCluster, type ForceNewCluster } from './system/force-new-cluster.ts';
 export { encodeHello, type Hello, type HelloOutcome } from './system/hello.ts';

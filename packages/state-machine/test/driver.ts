@@ -45,6 +45,10 @@ export class Driver {
   time = 1000;
   index = 0;
   wanted = true;
+  /** Set it to let the machine postpone its rows. Then `stateHash` brings `checkpoint` up to date. */
+  postpones = false;
+  /** Called within an entry, after each transaction. */
+  afterTransaction = (): void => {};
   readonly #sequences = new Map<MemberId, number>();
   readonly #extensions: readonly Extension[];
 
@@ -72,6 +76,9 @@ export class Driver {
           this.written.push(key);
           if (value === undefined) this.checkpoint.delete(key);
           else this.checkpoint.set(key, value);
+        },
+        postpone: (rows) => {
+          if (!this.postpones) rows.write();
         },
       },
     });
@@ -109,7 +116,7 @@ export class Driver {
       result: (_origin, _incarnation, _sequence, outcome) => void this.outcomes.push(outcome),
       renewed: (group, alive) => void this.renewed.push({ group, alive }),
     });
-    while (this.machine.next());
+    while (this.machine.next()) this.afterTransaction();
     return this.outcomes.slice(before);
   }
 

@@ -19,7 +19,7 @@ export const LAYERS: Readonly<Record<string, string>> = {
     'requests host.ts membership leader recovery snapshot backup loop replica.ts node testing',
   'packages/state-machine':
     'contract contract.ts records store transaction lease waiters fences lock bridge changes ' +
-    'system tenancy checkpoint',
+    'system tenancy checkpoint apply',
   'packages/tenants': 'state procedures local testing',
   'apps/console': 'logo.svg styles text client state widgets pages shell',
   'apps/lockstep':

@@ -1,66 +1,46 @@
 import { type ByteString, type CheckpointChange, writeByteString } from '@lockstep/model';
-import { KeyTable } from '@lockstep/state-machine';
-
-interface Row {
-  readonly key: ByteString;
-  value: Uint8Array | undefined;
-  /** It did not exist before this batch, so there is nothing to delete. */
-  readonly isNew: boolean;
-}
-
-/**
- * The rows with one prefix. They are not in a Map, because Node.js 26 interns every string that a
- * Map looks up. Each stored key would then take room in V8's string table for as long as it exists.
- */
-interface Rows {
-  readonly byKey: KeyTable<Row>;
-  /** LevelDB inserts adjacent keys faster, so the order of their first change is kept. */
-  readonly inOrder: Row[];
-}
 
 /** Estimated memory overhead of one change. */
 const CHANGE_BYTES = 64;
 
-/** Unwritten checkpoint changes. Only the last change of each row is kept. */
+/** Unwritten checkpoint changes, in order. If a row is there twice, the store keeps the last. */
 export class CheckpointChanges implements Iterable<CheckpointChange> {
-  /** Includes changes that a later one replaced. */
   bytes = 0;
-  readonly #byPrefix = new Map<ByteString, Rows>();
+  readonly #prefixes: ByteString[] = [];
+  readonly #keys: ByteString[] = [];
+  readonly #values: (Uint8Array | undefined)[] = [];
+  /** The rows without a prefix, among the first `#indexed`. Most batches are never searched. */
+  readonly #index = new Map<ByteString, Uint8Array | undefined>();
+  #indexed = 0;
 
   get isEmpty(): boolean {
     return this.bytes === 0;
   }
 
   /** As in `CheckpointSink`. */
-  set(prefix: ByteString, key: ByteString, value: Uint8Array | undefined, isNew = false): void {
-    let rows = this.#byPrefix.get(prefix);
-    if (rows === undefined) {
-      rows = { byKey: new KeyTable(), inOrder: [] };
-      this.#byPrefix.set(prefix, rows);
-    }
-    const row = rows.byKey.get(key);
-    if (row === undefined) {
-      const added: Row = { key, value, isNew };
-      rows.byKey.add(added);
-      rows.inOrder.push(added);
-    } else row.value = value;
+  set(prefix: ByteString, key: ByteString, value: Uint8Array | undefined): void {
+    this.#prefixes.push(prefix);
+    this.#keys.push(key);
+    this.#values.push(value);
     this.bytes += prefix.length + key.length + (value?.length ?? 0) + CHANGE_BYTES;
   }
 
   /** Looks up a row without a prefix. Null if it has not changed. */
   get(key: ByteString): Uint8Array | undefined | null {
-    const row = this.#byPrefix.get('')?.byKey.get(key);
-    return row === undefined ? null : row.value;
+    for (; this.#indexed < this.#keys.length; this.#indexed++) {
+      const at = this.#indexed;
+      if (this.#prefixes[at] === '') this.#index.set(this.#keys[at]!, this.#values[at]);
+    }
+    return this.#index.has(key) ? this.#index.get(key) : null;
   }
 
   *[Symbol.iterator](): Iterator<CheckpointChange> {
-    for (const [prefix, rows] of this.#byPrefix) {
-      for (const { key: rest, value, isNew } of rows.inOrder) {
-        if (isNew && value === undefined) continue;
-        const key = Buffer.allocUnsafe(prefix.length + rest.length);
-        writeByteString(key, writeByteString(key, 0, prefix), rest);
-        yield { key, value };
-      }
+    for (let at = 0; at < this.#keys.length; at++) {
+      const prefix = this.#prefixes[at]!;
+      const rest = this.#keys[at]!;
+      const key = Buffer.allocUnsafe(prefix.length + rest.length);
+      writeByteString(key, writeByteString(key, 0, prefix), rest);
+      yield { key, value: this.#values[at] };
     }
   }
 }

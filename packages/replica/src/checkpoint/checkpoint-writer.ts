@@ -16,7 +16,7 @@ import {
   UnknownFormatError,
 } from '@lockstep/model';
 import type { Configuration } from '@lockstep/raft';
-import type { CheckpointSink } from '@lockstep/state-machine';
+import type { CheckpointSink, PostponedRows } from '@lockstep/state-machine';
 import { CheckpointChanges } from './checkpoint-changes.ts';
 import { readConfiguration, writeConfiguration } from './configuration-format.ts';
 
@@ -99,7 +99,7 @@ const INTERVALS_MAX = 5;
 const WAITING_BYTES_MAX = 512 * 1024;
 
 /**
- * Writes the checkpoint in the background. Changes are coalesced per key into one batch every 100
+ * Writes the checkpoint in the background. Changes are gathered into one batch every 100
  * ms (up to 500 under load) or 4 MiB, cut only at the end of an entry. Every batch is synced,
  * because a power loss may drop an unsynced batch and keep later ones. Every few seconds a position
  * is reported as durable, which lets the log be compacted up to it.
@@ -111,6 +111,7 @@ export class CheckpointWriter implements CheckpointSink {
   #store: CheckpointStore;
   #gathered = new CheckpointChanges();
   #writing = new CheckpointChanges();
+  #postponed: PostponedRows | undefined;
   #busy = false;
   #midEntry = false;
   #position: CheckpointPosition | undefined;
@@ -139,11 +140,19 @@ export class CheckpointWriter implements CheckpointSink {
 
   /** Bytes that the checkpoint does not hold yet. */
   get backlogBytes(): number {
-    return this.#gathered.bytes + this.#writing.bytes;
+    return this.#gatheredBytes + this.#writing.bytes;
   }
 
-  set(prefix: ByteString, key: ByteString, value: Uint8Array | undefined, isNew?: boolean): void {
-    this.#gathered.set(prefix, key, value, isNew);
+  get #gatheredBytes(): number {
+    return this.#gathered.bytes + (this.#postponed?.bytes ?? 0);
+  }
+
+  set(prefix: ByteString, key: ByteString, value: Uint8Array | undefined): void {
+    this.#gathered.set(prefix, key, value);
+  }
+
+  postpone(rows: PostponedRows): void {
+    this.#postponed = rows;
   }
 
   /** A history row's value in an unwritten batch. Null if no such batch has the row. */
@@ -167,7 +176,7 @@ export class CheckpointWriter implements CheckpointSink {
     this.#position = position;
     const { clock, flushBytes, renewalsMs, backlogBytesMax = Infinity } = this.#options;
     const mayWait = onlyRenews && !this.#closed && this.backlogBytes <= backlogBytesMax;
-    if (this.#gathered.bytes >= flushBytes) this.#flush();
+    if (this.#gatheredBytes >= flushBytes) this.#flush();
     // The log is preallocated, so it is a batch that finds a full disk in an idle cluster.
     else if (!mayWait || !renewalsMs || this.#store.isShortOfSpace) this.#arm();
     else this.#renewalsTimer ??= clock.setTimer(renewalsMs, () => this.hurry());
@@ -234,12 +243,12 @@ export class CheckpointWriter implements CheckpointSink {
 
   #arm(): void {
     if (this.#timer !== undefined || this.#busy || this.#closed) return;
-    const { bytes } = this.#gathered;
+    const bytes = this.#gatheredBytes;
     this.#timer = this.#options.clock.setTimer(this.#options.flushMs, () => {
       this.#timer = undefined;
       const { intervalsMax = INTERVALS_MAX, growthBytes = 1 } = this.#options;
-      const isBusy = this.#gathered.bytes - bytes >= growthBytes;
-      const mayWait = ++this.#intervals < intervalsMax && this.#gathered.bytes < WAITING_BYTES_MAX;
+      const isBusy = this.#gatheredBytes - bytes >= growthBytes;
+      const mayWait = ++this.#intervals < intervalsMax && this.#gatheredBytes < WAITING_BYTES_MAX;
       if (isBusy && mayWait) this.#arm();
       else this.#flush();
     });
@@ -251,6 +260,7 @@ export class CheckpointWriter implements CheckpointSink {
       this.#arm();
       return;
     }
+    this.#postponed?.write();
     const { clock, syncBytes } = this.#options;
     const position = this.#position;
     const changed = !this.#gathered.isEmpty || position !== this.#positionWritten;
@@ -292,8 +302,8 @@ export class CheckpointWriter implements CheckpointSink {
     this.#writing = new CheckpointChanges();
     this.#positionWritten = position;
     this.#options.written(report ? position : undefined);
-    if (this.#idle !== undefined || this.#gathered.bytes >= this.#options.flushBytes) this.#flush();
-    else if (!this.#gathered.isEmpty || this.#bytesUnreported > 0) this.#arm();
+    if (this.#idle !== undefined || this.#gatheredBytes >= this.#options.flushBytes) this.#flush();
+    else if (this.#gatheredBytes > 0 || this.#bytesUnreported > 0) this.#arm();
   }
 
   #finish(): void {

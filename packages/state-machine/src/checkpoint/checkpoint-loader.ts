@@ -23,10 +23,11 @@ import { decodeDuplicate } from '../store/duplicate-table.ts';
 import { FenceRow } from '../store/fence-table.ts';
 import { decodeLease } from '../store/lease-table.ts';
 import { decodeMember } from '../store/member-table.ts';
+import { CHECKPOINT_FORMAT, MetaRow } from '../store/meta-row.ts';
 import { decodeOption } from '../store/option-table.ts';
 import { decodeRemoved } from '../store/removed-table.ts';
-import { CHECKPOINT_FORMAT, MetaRow, type Store } from '../store/store.ts';
-import { recordBytes, setSlotHash } from '../transaction/record-change.ts';
+import type { Store } from '../store/store.ts';
+import { recordBytes } from '../transaction/record-change.ts';
 import { inKeyOrder } from './key-order.ts';
 
 /** The keyspace and generation numbers before a record's key. */
@@ -119,7 +120,7 @@ export class CheckpointLoader {
       return;
     }
     invariant(this.#meta, 'checkpoint has no meta row');
-    checkpoint.loadHash(this.#addSystemRow(table, key, reader));
+    checkpoint.systemSum.put(this.#addSystemRow(table, key, reader), checkpoint.hasher);
   }
 
   #addSystemRow(table: number, key: ByteString, reader: BinaryReader): SystemRow {
@@ -206,9 +207,8 @@ export class CheckpointLoader {
     }
     const { checkpoint } = this.#store;
     const reader = checkpoint.open(table, name, value);
-    const { a, b } = checkpoint.hasher;
     const slot = this.#add(space, new Slot(name, generation));
-    setSlotHash(slot, a, b);
+    generation.sum.put(slot, checkpoint.hasher);
     slot.record = decodeRecord(reader, space.definition.codec);
     generation.liveBytes += recordBytes(slot, slot.record);
     generation.memoryBytes += recordMemory(space.definition, name, slot.record);
@@ -226,7 +226,6 @@ export class CheckpointLoader {
     const reader = new BinaryReader(value, CHECK_BYTES);
     const key = reader.byteString();
     checkpoint.verify(definition.id, key, value);
-    const { a, b } = checkpoint.hasher;
     const live = reader.u8() === 1;
     const size = reader.varint();
     // Deleted keys stay among the slots until the end.
@@ -234,15 +233,14 @@ export class CheckpointLoader {
     const slot = known ?? this.#add(space, new VersionedSlot(key, generation));
     history.load(slot, revision, sub, live, size);
     generation.liveBytes += size;
-    generation.sum.subtract(slot.a, slot.b);
+    generation.sum.remove(slot);
     generation.memoryBytes -= recordMemory(definition, key, known?.record);
     if (!live) {
-      setSlotHash(slot, 0, 0);
       slot.record = undefined;
       return;
     }
     const record = decodeRecord(reader, definition.codec);
-    setSlotHash(slot, a, b);
+    generation.sum.put(slot, checkpoint.hasher);
     slot.record = record;
     slot.shrink(record);
     if (record.lease !== 0 || record.deadline !== 0 || space.index) this.#unattached.add(slot);

@@ -2,6 +2,7 @@ import { costlyInvariants, type Index, invariant, SINCE, type Term } from '@lock
 import type { SystemRow } from '../records/checkpoint-rows.ts';
 import type { CompactionSink, HistoryTable } from '../records/history.ts';
 import type { KeyspaceTable } from '../records/keyspace.ts';
+import { RECORD_OVERHEAD_BYTES } from '../records/record.ts';
 import { crowding } from '../store/history-room.ts';
 import type { Store } from '../store/store.ts';
 
@@ -12,7 +13,7 @@ const FREED_ROWS_MAX = 1000;
 const HASTE_MAX = 16;
 
 /**
- * Finishes an entry: does bounded background work, then writes the per-entry rows and the meta row.
+ * Finishes an entry: does bounded background work, then notes the per-entry rows and the meta row.
  * Compaction is replicated state, because the quota depends on it. Freeing cleared rows is not.
  */
 export class EntryTail {
@@ -31,28 +32,15 @@ export class EntryTail {
   }
 
   finish(index: Index, term: Term): void {
-    const { checkpoint, meta, tables, usedTables } = this.#store;
+    const { unwritten, meta, tables, usedTables } = this.#store;
     if (costlyInvariants.areOn) invariant(tables.every(isTracked), 'an unused table has changed');
     for (const table of usedTables) this.#finishKeyspace(table);
     this.#free();
-    while (this.#rows.length > 0) checkpoint.flush(this.#rows.pop()!);
+    while (this.#rows.length > 0) unwritten.noteRow(this.#rows.pop()!);
     meta.appliedIndex = index;
     meta.appliedTerm = term;
-    checkpoint.set(META_KEY, this.sealMeta());
+    unwritten.endEntry();
     this.#store.measure();
-  }
-
-  /** Encodes the meta row with the current sums. The row's own hash is not part of those sums. */
-  sealMeta(): Uint8Array {
-    const { checkpoint, meta } = this.#store;
-    const { a, b } = this.#store.sums();
-    meta.sumA = a;
-    meta.sumB = b;
-    meta.encode(checkpoint.begin());
-    const bytes = checkpoint.seal(meta.table, '');
-    meta.a = checkpoint.hasher.a;
-    meta.b = checkpoint.hasher.b;
-    return bytes;
   }
 
   #finishKeyspace(table: KeyspaceTable): void {
@@ -61,12 +49,12 @@ export class EntryTail {
     if (compacting) history.step(this.#compactionSteps(table), this.#dropper(table, history));
     if (history?.deletions.dirty) {
       history.deletions.shrink();
-      this.#store.checkpoint.flush(history.deletions);
+      this.#store.unwritten.noteRow(history.deletions);
     }
     if (compacting || row.seen !== table.lastRevision || row.number !== table.generation.number) {
       row.seen = table.lastRevision;
       row.number = table.generation.number;
-      this.#store.checkpoint.flush(row);
+      this.#store.unwritten.noteRow(row);
     }
   }
 
@@ -81,7 +69,7 @@ export class EntryTail {
     const { checkpoint } = this.#store;
     return {
       dropped: (revision, sub, sizeBytes) => {
-        checkpoint.set(history.checkpointKey(revision, sub), undefined);
+        checkpoint.set('', history.checkpointKey(revision, sub), undefined);
         table.generation.liveBytes -= sizeBytes;
       },
     };
@@ -89,7 +77,7 @@ export class EntryTail {
 
   /** Deletes some rows of cleared generations, and releases their slots. */
   #free(): void {
-    const { garbage, checkpoint } = this.#store;
+    const { garbage, checkpoint, unwritten } = this.#store;
     // Cleared records no longer count as memory in use, so freeing must outpace new writes.
     const rows = FREED_ROWS_MAX + 2 * this.#store.changesInEntry;
     this.#store.changesInEntry = 0;
@@ -102,17 +90,15 @@ export class EntryTail {
         continue;
       }
       const slot = first.generation?.slots.get(next.value);
-      if (slot !== undefined) {
+      if (slot === undefined) checkpoint.set(first.prefix, next.value, undefined);
+      else {
         this.#store.deadlines.remove(slot);
-        first.generation?.slots.delete(next.value);
+        slot.generation.slots.delete(slot.key);
+        unwritten.noteRecord(slot, undefined, RECORD_OVERHEAD_BYTES + slot.key.length);
       }
-      checkpoint.setRecord(first.prefix, next.value, undefined);
     }
   }
 }
 
 const isTracked = ({ isUsed, lastRevision, generation }: KeyspaceTable): boolean =>
   isUsed || (lastRevision === 0 && generation.number === 1 && generation.slots.size === 0);
-
-/** The number of table 0, with an empty key. */
-const META_KEY = '\0\0';

@@ -64,14 +64,23 @@ export interface ApplySink {
   renewed(group: RenewalGroup, alive: readonly boolean[]): void;
 }
 
-/** Receives the checkpoint's changed rows, owns their bytes, and coalesces them by key. */
+/** Receives the checkpoint's changed rows in order, and owns their bytes. */
 export interface CheckpointSink {
+  /** The row's key is `prefix + key`. Joining the two would cost more than the rest of the call. */
+  set(prefix: ByteString, key: ByteString, value: Uint8Array | undefined): void;
   /**
-   * The row's key is `prefix + key`, always split at the same offset. The parts stay separate
-   * because V8 has already hashed `key`, and joining them would double the cost of a small write.
-   * `isNew` promises that the row does not exist.
+   * Called at the end of an entry, instead of `set` for most of its rows. The sink asks for them
+   * when it needs them. Without this method, it gets all rows at the end of each entry.
    */
-  set(prefix: ByteString, key: ByteString, value: Uint8Array | undefined, isNew?: boolean): void;
+  postpone?(rows: PostponedRows): void;
+}
+
+/** Rows that are not encoded yet. History versions are never among them. */
+export interface PostponedRows {
+  /** Their estimated size, including the changes that later ones have replaced. */
+  readonly bytes: number;
+  /** Passes them to `set`. Between entries, the sink then has the whole state. */
+  write(): void;
 }
 
 export interface StateMachineOptions {
@@ -111,7 +120,7 @@ export interface StateMachine extends StateView {
    */
   begin(index: Index, term: Term, entry: LogEntry, sink: ApplySink): void;
   /** Runs the entry's next transaction. Returns false when the entry is finished. By then, the
-   * state hash, applied index and timestamps have been written to the checkpoint sink. */
+   * checkpoint sink has got its rows, or may ask for them. */
   next(): boolean;
   /** The size of the command that the last `next()` ran, with all its parts. 0 if it ran none. */
   readonly commandBytes?: number;

@@ -48,5 +48,5 @@ export function lastRenewalOf(lease: Lease): ClusterTimeMs {
 
 function moveDeadline(store: Store, lease: LeaseRow, deadline: number): void {
   store.setLeaseDeadline(lease, deadline);
-  store.checkpoint.flush(lease.deadlineRow);
+  store.unwritten.noteRow(lease.deadlineRow);
 }

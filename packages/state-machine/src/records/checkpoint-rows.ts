@@ -6,7 +6,7 @@ import {
   invariant,
 } from '@lockstep/model';
 import type { CheckpointSink } from '../contract.ts';
-import { HashSum, StateHasher } from './state-hash.ts';
+import { type Hashed, HashSum, StateHasher } from './state-hash.ts';
 
 /**
  * The checkpoint's layout. A key is the table's number (u16, big-endian), then fields encoded so
@@ -38,6 +38,8 @@ export function u16Key(value: number): ByteString {
 }
 
 const SYSTEM_PREFIXES = Array.from({ length: Table.FirstKeyspace }, (_, table) => u16Key(table));
+
+export const systemPrefix = (table: number): ByteString => SYSTEM_PREFIXES[table]!;
 
 export function u32Key(value: number): ByteString {
   return String.fromCharCode(value >>> 24, (value >>> 16) & 255, (value >>> 8) & 255, value & 255);
@@ -71,11 +73,11 @@ export function versionKey(table: number, revision: number, sub: number): ByteSt
 }
 
 /**
- * A row of one of the state machine's own tables. It keeps its hash, so a change needs to hash only
- * the new value. A change marks it dirty, and it is written once at the end of the transaction.
+ * A row of one of the state machine's own tables. A change marks it dirty, and it is noted for the
+ * checkpoint once, at the end of the transaction.
  */
-export abstract class SystemRow {
-  a = 0;
+export abstract class SystemRow implements Hashed {
+  a: Hashed['a'] = undefined;
   b = 0;
   dirty = false;
   removed = false;
@@ -114,43 +116,8 @@ export class RowWriter {
     return bytes;
   }
 
-  set(key: ByteString, value: Uint8Array | undefined): void {
-    this.#sink.set('', key, value);
-  }
-
-  setRecord(
-    prefix: ByteString,
-    key: ByteString,
-    value: Uint8Array | undefined,
-    isNew = false,
-  ): void {
-    this.#sink.set(prefix, key, value, isNew);
-  }
-
-  /** Writes or deletes a system row, and updates the hash sum. */
-  flush(row: SystemRow): void {
-    const key = row.checkpointKey();
-    const { table } = row;
-    row.dirty = false;
-    this.systemSum.subtract(row.a, row.b);
-    if (row.removed) {
-      row.a = 0;
-      row.b = 0;
-      this.#sink.set(SYSTEM_PREFIXES[table]!, key, undefined);
-      return;
-    }
-    row.encode(this.begin());
-    const bytes = this.seal(table, key);
-    this.loadHash(row);
-    this.#sink.set(SYSTEM_PREFIXES[table]!, key, bytes);
-  }
-
-  /** Stores the hash in `hasher` as this row's, and adds it to the sum. */
-  loadHash(row: SystemRow): void {
-    const { a, b } = this.hasher;
-    row.a = a;
-    row.b = b;
-    this.systemSum.add(a, b);
+  set(prefix: ByteString, key: ByteString, value: Uint8Array | undefined): void {
+    this.#sink.set(prefix, key, value);
   }
 
   /**

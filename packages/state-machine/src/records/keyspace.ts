@@ -43,6 +43,10 @@ export class Generation {
     this.#leased = table.definition.lock && new Set();
   }
 
+  get isCleared(): boolean {
+    return this !== this.table.generation;
+  }
+
   attach(slot: Slot): void {
     this.leasedCount++;
     this.#leased?.add(slot);

@@ -4,18 +4,18 @@ import type { LiveRecord } from '../contract.ts';
 import { NOT_TIMED, type Timed } from './deadline-index.ts';
 import type { Generation } from './keyspace.ts';
 import { firstText, onlyText } from './record.ts';
+import type { Hashed } from './state-hash.ts';
 
 /**
  * A key's entry in a keyspace. A put replaces its record, and the slot lasts until a delete. There
  * may be millions of slots, so they store nothing that can be derived.
  */
-export class Slot implements Timed {
+export class Slot implements Timed, Hashed {
   readonly key: ByteString;
   readonly generation: Generation;
   /** The record. A `VersionedSlot` may hold just its string. */
   protected held: LiveRecord | ByteString | undefined = undefined;
-  /** Hash of the record as last committed. */
-  a = 0;
+  a: Hashed['a'] = undefined;
   b = 0;
   position = NOT_TIMED;
 

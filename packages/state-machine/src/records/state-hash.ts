@@ -79,16 +79,42 @@ export class StateHasher {
   }
 }
 
+export interface Lanes {
+  readonly a: number;
+  readonly b: number;
+}
+
+/**
+ * A row that keeps its hash, so that a change needs to hash only the new value. There may be
+ * millions, so the same two fields also say that a row has no hash.
+ */
+export interface Hashed {
+  /** Undefined if the row is not stored. If it is `waiting`, `b` is its position in that list. */
+  a: number | 'waiting' | undefined;
+  b: number;
+}
+
 export class HashSum {
   a = 0;
   b = 0;
 
-  add(a: number, b: number): void {
+  add({ a, b }: Lanes): void {
     this.a = (this.a + a) | 0;
     this.b = (this.b + b) | 0;
   }
 
-  subtract(a: number, b: number): void {
+  /** Gives a hash to a row that has none. */
+  put(row: Hashed, hash: Lanes): void {
+    row.a = hash.a;
+    row.b = hash.b;
+    this.add(hash);
+  }
+
+  /** Takes the row's hash away, if it has one. */
+  remove(row: Hashed): void {
+    const { a, b } = row;
+    row.a = undefined;
+    if (typeof a !== 'number') return;
     this.a = (this.a - a) | 0;
     this.b = (this.b - b) | 0;
   }

@@ -1,18 +1,15 @@
 import {
-  type BinaryWriter,
+  BinaryWriter,
   type ByteString,
   type ClusterTimeMs,
   FEATURE_LEVEL,
-  type Index,
   InvariantError,
   invariant,
   type LeaseHandle,
   type LeaseKind,
   type MemberId,
   type Revision,
-  type Term,
   UnknownFormatError,
-  type WallTimeMs,
 } from '@lockstep/model';
 import type {
   AnyKeyspace,
@@ -22,61 +19,24 @@ import type {
   StateReader,
   TenantState,
 } from '../contract.ts';
-import { RowWriter, SystemRow, Table } from '../records/checkpoint-rows.ts';
+import { RowWriter, Table } from '../records/checkpoint-rows.ts';
 import { DeadlineEntry, DeadlineIndex } from '../records/deadline-index.ts';
 import { type Generation, KeyspaceTable } from '../records/keyspace.ts';
 import type { LockNoteRow } from '../records/lock-note.ts';
 import { MEMORY_COST } from '../records/memory-cost.ts';
 import type { Slot } from '../records/slot.ts';
+import { HashSum } from '../records/state-hash.ts';
 import { type WaiterRow, WaitQueues } from '../records/wait-queue.ts';
 import { DuplicateTable } from './duplicate-table.ts';
 import { FenceTable } from './fence-table.ts';
 import { type LeaseRow, LeaseTable } from './lease-table.ts';
 import { initialMember, MemberRow } from './member-table.ts';
+import { MetaRow } from './meta-row.ts';
 import { ELECTION_TIMEOUT_OPTION, OptionRow, QUOTA_OPTION } from './option-table.ts';
 import type { RemovedRow } from './removed-table.ts';
+import { UnwrittenRows } from './unwritten-rows.ts';
 
 type Deadline = Slot | DeadlineEntry<LeaseRow | WaiterRow | LockNoteRow>;
-
-/** The version of the checkpoint's layout. A member refuses any other version. */
-export const CHECKPOINT_FORMAT = 1;
-
-/** Counters and timestamps in one row, written at the end of each entry. */
-export class MetaRow extends SystemRow {
-  clusterId = 0n;
-  appliedIndex: Index = 0;
-  appliedTerm: Term = 0;
-  time: ClusterTimeMs = 0;
-  wall: WallTimeMs = 0;
-  revision: Revision = 1;
-  /** Last handle, waiter id and member id given; never reused. */
-  lastLease: LeaseHandle = 0;
-  lastWaiter = 0;
-  lastMember: MemberId = 0;
-  featureLevel = 1;
-  /** Last revision that opened or closed a lease, by kind. */
-  readonly sessionRevisions: Revision[] = [0, 0, 0, 0, 0, 0, 0, 0];
-  /** The hash sum of all other rows, which a loaded checkpoint must match. */
-  sumA = 0;
-  sumB = 0;
-
-  get table(): number {
-    return Table.Meta;
-  }
-
-  checkpointKey(): ByteString {
-    return '';
-  }
-
-  encode(writer: BinaryWriter): void {
-    writer.u8(CHECKPOINT_FORMAT).i64(this.clusterId).f64(this.appliedIndex).f64(this.appliedTerm);
-    writer.f64(this.time).f64(this.wall).f64(this.revision);
-    writer.f64(this.lastLease).f64(this.lastWaiter).f64(this.lastMember);
-    writer.varint(this.featureLevel).u8(this.sessionRevisions.length);
-    for (const revision of this.sessionRevisions) writer.f64(revision);
-    writer.u32(this.sumA >>> 0).u32(this.sumB >>> 0);
-  }
-}
 
 /** The bridge's keyspaces, and the one read of them that lower layers need. */
 export interface BridgeState {
@@ -90,6 +50,7 @@ export interface BridgeState {
  */
 export class Store {
   readonly checkpoint: RowWriter;
+  readonly unwritten: UnwrittenRows;
   readonly bridge: BridgeState;
   readonly featureLevelMax: number;
   meta = new MetaRow();
@@ -121,6 +82,7 @@ export class Store {
 
   constructor(options: StateMachineOptions, bridge: BridgeState) {
     this.checkpoint = new RowWriter(options.image);
+    this.unwritten = new UnwrittenRows(this, this.checkpoint, options.image);
     this.bridge = bridge;
     this.localUndone = options.localUndone;
     this.featureLevelMax = options.featureLevelMax ?? FEATURE_LEVEL;
@@ -152,6 +114,9 @@ export class Store {
       if (table.history !== undefined) this.use(table);
     }
     this.#bootstrap(options);
+    const encoded = new BinaryWriter();
+    this.meta.encode(encoded);
+    this.meta.seal(this.checkpoint, encoded.view());
   }
 
   #bootstrap({ bootstrap }: StateMachineOptions): void {
@@ -185,8 +150,8 @@ export class Store {
 
   /** Writes the bootstrap state to a fresh store's checkpoint. */
   writeBootstrap(): void {
-    for (const row of this.options.values()) this.checkpoint.flush(row);
-    for (const row of this.members.values()) this.checkpoint.flush(row);
+    for (const row of this.options.values()) this.unwritten.noteRow(row);
+    for (const row of this.members.values()) this.unwritten.noteRow(row);
   }
 
   table(definition: AnyKeyspace): KeyspaceTable {
@@ -210,14 +175,12 @@ export class Store {
     return this.#byId[id];
   }
 
-  /** Sum over all rows but meta. */
-  sums(): { a: number; b: number } {
-    let { a, b } = this.checkpoint.systemSum;
-    for (const { generation } of this.usedTables) {
-      a = (a + generation.sum.a) | 0;
-      b = (b + generation.sum.b) | 0;
-    }
-    return { a, b };
+  /** Sum over all rows but meta, and but those that wait in `unwritten`. */
+  sums(): HashSum {
+    const all = new HashSum();
+    all.add(this.checkpoint.systemSum);
+    for (const { generation } of this.usedTables) all.add(generation.sum);
+    return all;
   }
 
   get liveBytes(): number {

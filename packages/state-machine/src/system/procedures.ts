@@ -17,7 +17,6 @@ import { acceptsOption } from '../store/option-range.ts';
 import { decodeOptionValue, encodeOptionValue, type OptionValue } from '../store/option-table.ts';
 import type { MachineTransaction } from '../transaction/transaction.ts';
 import { forceNewClusterProcedure } from './force-new-cluster.ts';
-import type { HashRing } from './hash-ring.ts';
 import { helloProcedure } from './hello.ts';
 import { importProcedure } from './import.ts';
 import { importHistoryProcedure } from './import-history.ts';
@@ -162,23 +161,21 @@ interface CheckHash {
  * Stops a member whose own hash at that index differs, by throwing InvariantError. A member that
  * does not have its hash for that index skips the check.
  */
-function checkHash(ring: HashRing): Procedure<CheckHash, undefined> {
-  return {
-    id: CHECK_HASH,
-    version: 1,
-    name: 'system.check-hash',
-    readOnly: false,
-    decode: (reader: BinaryReader) => ({
-      index: reader.varint(),
-      hash: utf8Text(reader.bytes()),
-    }),
-    run(_tx: Transaction, { index, hash }: CheckHash): undefined {
-      const own = ring.get(index);
-      if (own === undefined || own === hash) return undefined;
-      throw new InvariantError(`state hash at index ${index} is ${own}, the majority's is ${hash}`);
-    },
-  };
-}
+const checkHash: Procedure<CheckHash, undefined> = {
+  id: CHECK_HASH,
+  version: 1,
+  name: 'system.check-hash',
+  readOnly: false,
+  decode: (reader: BinaryReader) => ({
+    index: reader.varint(),
+    hash: utf8Text(reader.bytes()),
+  }),
+  run(tx: Transaction, { index, hash }: CheckHash): undefined {
+    const own = (tx as MachineTransaction).store.unwritten.hashes.get(index);
+    if (own === undefined || own === hash) return undefined;
+    throw new InvariantError(`state hash at index ${index} is ${own}, the majority's is ${hash}`);
+  },
+};
 
 /** Raises the revision, so that a restored cluster repeats no revision or token. */
 export function encodeAdvanceRevision(to: Revision): Uint8Array {
@@ -199,24 +196,21 @@ const advanceRevision: Procedure<Revision, boolean> = {
   },
 };
 
-/** The state machine's own procedures. `ring` must belong to the same state machine. */
-export function systemProcedures(ring: HashRing): AnyProcedure[] {
-  return [
-    helloProcedure,
-    releaseWaiter,
-    setOption,
-    seedOption,
-    raiseFeatureLevel(1),
-    raiseFeatureLevel(2),
-    checkHash(ring),
-    advanceRevision,
-    ...MEMBERSHIP_PROCEDURES,
-    forceNewClusterProcedure,
-    restoredProcedure,
-    recordUndoneProcedure,
-    importProcedure,
-    importHistoryProcedure,
-    setMemoryLimit,
-    hintPeerAddress,
-  ];
-}
+export const SYSTEM_PROCEDURES: readonly AnyProcedure[] = [
+  helloProcedure,
+  releaseWaiter,
+  setOption,
+  seedOption,
+  raiseFeatureLevel(1),
+  raiseFeatureLevel(2),
+  checkHash,
+  advanceRevision,
+  ...MEMBERSHIP_PROCEDURES,
+  forceNewClusterProcedure,
+  restoredProcedure,
+  recordUndoneProcedure,
+  importProcedure,
+  importHistoryProcedure,
+  setMemoryLimit,
+  hintPeerAddress,
+];

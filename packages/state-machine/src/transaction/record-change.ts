@@ -36,10 +36,7 @@ export class RecordChange implements ChangeEvent {
   }
 }
 
-/**
- * Commits a change to the size accounting, the state hash, the checkpoint and the history. Without
- * history, only a record's last change in a transaction is encoded.
- */
+/** Commits a change to the size accounting, the checkpoint and the history. */
 export function commitChange(store: Store, change: RecordChange): void {
   const { slot, record, previous } = change;
   const { generation } = slot;
@@ -57,38 +54,16 @@ export function commitChange(store: Store, change: RecordChange): void {
     return;
   }
   if (previous !== undefined) generation.liveBytes -= recordBytes(slot, previous);
-  if (record !== undefined) generation.liveBytes += recordBytes(slot, record);
-  if (isLast) commitSlot(store, slot, previous === undefined);
+  const bytes = record === undefined ? 0 : recordBytes(slot, record);
+  generation.liveBytes += bytes;
+  if (!isLast) return;
+  countWork(bytes * WORK.byte);
+  store.unwritten.noteRecord(slot, record, bytes || RECORD_OVERHEAD_BYTES + slot.key.length);
 }
 
 /** What a record counts against the quota, in a keyspace without history. */
 export function recordBytes({ generation, key }: Slot, { value }: LiveRecord): number {
   return RECORD_OVERHEAD_BYTES + key.length + generation.table.definition.codec.sizeBytes(value);
-}
-
-function commitSlot(store: Store, slot: Slot, isNew: boolean): void {
-  const { generation, record, key } = slot;
-  const { codec } = generation.table.definition;
-  const { checkpoint } = store;
-  generation.sum.subtract(slot.a, slot.b);
-  if (record === undefined) {
-    slot.a = 0;
-    slot.b = 0;
-    checkpoint.setRecord(generation.prefix, key, undefined);
-    return;
-  }
-  encodeRecord(checkpoint.begin(), codec, record);
-  const bytes = checkpoint.seal(slot.table, key);
-  setSlotHash(slot, checkpoint.hasher.a, checkpoint.hasher.b);
-  countWork(bytes.length * WORK.byte);
-  checkpoint.setRecord(generation.prefix, key, bytes, isNew);
-}
-
-/** Sets a slot's hash and adds it to the sum. The old hash must already be subtracted. */
-export function setSlotHash(slot: Slot, a: number, b: number): void {
-  slot.a = a;
-  slot.b = b;
-  slot.generation.sum.add(a, b);
 }
 
 const TOMBSTONE = 0;
@@ -106,9 +81,7 @@ function commitVersion(store: Store, history: HistoryTable, change: RecordChange
   const versions = slot as VersionedSlot;
   let { sub } = change;
   let row = revision;
-  generation.sum.subtract(slot.a, slot.b);
-  slot.a = 0;
-  slot.b = 0;
+  generation.sum.remove(slot);
   let size = RECORD_OVERHEAD_BYTES + key.length;
   if (record !== undefined) size += codec.sizeBytes(record.value);
   if (record !== undefined && record.modRevision !== revision) {
@@ -128,7 +101,7 @@ function commitVersion(store: Store, history: HistoryTable, change: RecordChange
     .varint(size);
   if (record !== undefined) encodeRecord(writer, codec, record);
   const bytes = checkpoint.seal(slot.table, key);
-  if (record !== undefined) setSlotHash(slot, checkpoint.hasher.a, checkpoint.hasher.b);
-  checkpoint.set(history.checkpointKey(row, sub), bytes);
+  if (record !== undefined) generation.sum.put(slot, checkpoint.hasher);
+  checkpoint.set('', history.checkpointKey(row, sub), bytes);
   if (record !== undefined) versions.shrink(record);
 }

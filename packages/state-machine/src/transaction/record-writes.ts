@@ -168,6 +168,8 @@ export class RecordWrites {
         this.#noteDropped(keyspace, slot.key, revision);
       }
     }
+    // Waiting rows must be hashed while their generation still is part of the state hash.
+    store.unwritten.write();
     const attached = old.leasedSlots();
     for (const slot of attached) store.moveLease(slot, slot.record!.lease, 0);
     table.generation = new Generation(table, old.number + 1);

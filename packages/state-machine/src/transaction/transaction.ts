@@ -60,7 +60,7 @@ export interface TransactionHead {
 
 /**
  * The single transaction object, reused for each command and expiry. Writes go straight to the
- * store, so reads see them. `undo` reverts them, and `commit` writes their rows and hashes.
+ * store, so reads see them. `undo` reverts them, and `commit` notes them for the checkpoint.
  */
 export class MachineTransaction extends StoreReader implements Transaction {
   origin: MemberId = 0;
@@ -245,19 +245,20 @@ export class MachineTransaction extends StoreReader implements Transaction {
     return steps.filter((step) => step instanceof RecordChange);
   }
 
-  /** Writes rows, hashes and history. Returns the last revision taken, 0 when none. */
+  /** Notes the changed rows, and writes history. Returns the last revision taken, 0 when none. */
   commit(): Revision {
     const { store } = this;
     for (let i = 0; i < this.#stepCount; i++) {
       const step = this.#steps[i]!;
       if (typeof step !== 'function') commitChange(store, step);
     }
-    for (const row of this.#rows) store.checkpoint.flush(row);
+    for (const row of this.#rows) store.unwritten.noteRow(row);
     for (const step of this.#atCommit) step();
     if (this.taken !== 0) {
       for (const kind of this.kinds) store.meta.sessionRevisions[kind] = this.taken;
     }
     this.#clear();
+    store.unwritten.endTransaction();
     return this.taken;
   }
 

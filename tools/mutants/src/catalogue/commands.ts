@@ -102,7 +102,7 @@ export const COMMANDS: readonly Mutant[] = [
     title: 'a command takes effect only on the member whose client waits',
     edits: [
       {
-        file: 'packages/state-machine/src/machine.ts',
+        file: 'packages/state-machine/src/apply/transaction-runner.ts',
         find: 'if (procedure.readOnly && !head.wanted) return UNWANTED;',
         replace: 'if (!head.wanted && run.first !== 1) return UNWANTED;',
       },
@@ -113,7 +113,7 @@ export const COMMANDS: readonly Mutant[] = [
     title: 'a connection goes on writing for a session that has moved to another',
     edits: [
       {
-        file: 'packages/state-machine/src/machine.ts',
+        file: 'packages/state-machine/src/apply/transaction-runner.ts',
         find: "return lease.epoch === epoch ? undefined : 'session-moved';",
         replace: "return lease.epoch >= epoch ? undefined : 'session-moved';",
       },

@@ -158,8 +158,8 @@ export const LATE_REQUESTS: readonly Mutant[] = [
     killedBy: LATE_EFFECT,
     edits: [
       {
-        file: `${MACHINE}/machine.ts`,
-        find: 'this.#overtaking?.forbids(this.#run, tx.events)',
+        file: `${MACHINE}/apply/transaction-runner.ts`,
+        find: 'overtaking?.forbids(tx.events)',
         replace: 'false',
       },
     ],
@@ -171,7 +171,7 @@ export const LATE_REQUESTS: readonly Mutant[] = [
     killedBy: ['SessionOrder'],
     edits: [
       {
-        file: `${MACHINE}/machine.ts`,
+        file: `${MACHINE}/apply/transaction-runner.ts`,
         find: 'tx.attachLease(tx.session.lease);',
         replace: '',
       },
@@ -595,7 +595,11 @@ export const LATE_REQUESTS: readonly Mutant[] = [
     scenario: 'shared-status',
     killedBy: ['SentIsApplied'],
     edits: [
-      { file: `${MACHINE}/machine.ts`, find: 'this.#overtaking?.replaced', replace: 'undefined' },
+      {
+        file: `${MACHINE}/apply/transaction-runner.ts`,
+        find: 'overtaking.replaced',
+        replace: 'undefined',
+      },
     ],
   },
   {
@@ -604,7 +608,11 @@ export const LATE_REQUESTS: readonly Mutant[] = [
     scenario: 'shared-status',
     killedBy: ['NoHoles'],
     edits: [
-      { file: `${MACHINE}/machine.ts`, find: 'markSkipped(tx, tx.origin, replaced);', replace: '' },
+      {
+        file: `${MACHINE}/apply/transaction-runner.ts`,
+        find: 'markSkipped(tx, tx.origin, replaced);',
+        replace: '',
+      },
     ],
   },
   {

@@ -49,7 +49,7 @@ export const LOCKS: readonly Mutant[] = [
     title: 'a lock that is freed by expiry wakes nobody',
     edits: [
       {
-        file: 'packages/state-machine/src/machine.ts',
+        file: 'packages/state-machine/src/apply/entry-applier.ts',
         find: 'else tx.waiterWrites.expire(subject); tx.finish(false);',
         replace: 'else tx.waiterWrites.expire(subject); tx.waiterWrites.forget();',
       },

@@ -108,9 +108,9 @@ export const STORAGE: readonly Mutant[] = [
     title: 'a stored row that is changed and deleted between two checkpoints stays on the disk',
     edits: [
       {
-        file: 'packages/state-machine/src/transaction/record-change.ts',
-        find: 'commitSlot(store, slot, previous === undefined);',
-        replace: 'commitSlot(store, slot, true);',
+        file: 'packages/state-machine/src/store/unwritten-rows.ts',
+        find: 'waiting[position]!.isStored : row.a !== undefined;',
+        replace: 'waiting[position]!.isStored : false;',
       },
     ],
   },

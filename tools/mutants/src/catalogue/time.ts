@@ -20,8 +20,8 @@ export const TIME: readonly Mutant[] = [
     title: 'leases get no time to find the new leader after an election',
     edits: [
       {
-        file: 'packages/state-machine/src/machine.ts',
-        find: 'if (entry.kind === EntryKind.Elected) liftAfterElection(this.store, withGrace);',
+        file: 'packages/state-machine/src/apply/entry-applier.ts',
+        find: 'if (entry.kind === EntryKind.Elected) liftAfterElection(this.#store, withGrace);',
         replace: '',
       },
     ],
@@ -31,7 +31,7 @@ export const TIME: readonly Mutant[] = [
     title: 'deadlines are looked at 200 ms ahead',
     edits: [
       {
-        file: 'packages/state-machine/src/machine.ts',
+        file: 'packages/state-machine/src/apply/entry-applier.ts',
         find: 'const due = deadlines.due(meta.time);',
         replace: 'const due = deadlines.due(meta.time + 200);',
       },

@@ -76,12 +76,13 @@ export class HeldLevel {
     make: (checkpoint: CheckpointSink) => StateMachine,
   ): StateMachine {
     const machine = make({
-      set: (prefix, key, value, isNew) => {
+      set: (prefix, key, value) => {
         const table = prefix.charCodeAt(0) * 256 + prefix.charCodeAt(1);
         if (life.alive && (KEYSPACE_LEVELS.get(table) ?? 0) > this.held)
           this.#stores(member, `keyspace ${table}`);
-        checkpoint.set(prefix, key, value, isNew);
+        checkpoint.set(prefix, key, value);
       },
+      postpone: (rows) => checkpoint.postpone?.(rows),
     });
     const next = machine.next.bind(machine);
     machine.next = () => {

@@ -44,11 +44,12 @@ export class MachineWatch {
   /** Keeps a copy of the checkpoint as the machine writes it. */
   sink(checkpoint: CheckpointSink): CheckpointSink {
     return {
-      set: (prefix, key, value, isNew) => {
+      set: (prefix, key, value) => {
         if (value === undefined) this.checkpoint.delete(prefix + key);
         else this.checkpoint.set(prefix + key, value);
-        checkpoint.set(prefix, key, value, isNew);
+        checkpoint.set(prefix, key, value);
       },
+      postpone: (rows) => checkpoint.postpone?.(rows),
     };
   }
 

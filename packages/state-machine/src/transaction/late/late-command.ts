@@ -7,6 +7,7 @@ import type {
   StateEvent,
   Transaction,
 } from '../../contract.ts';
+import { holdChangeOf } from './hold-change.ts';
 import {
   ABSENCE,
   ALL_MEMBERS,
@@ -16,7 +17,6 @@ import {
   type MemberMark,
   markOf,
   memberHash,
-  membersOf,
   timedKeys,
 } from './marks.ts';
 import { buildsOnSkipped, replacedOverwrites } from './overwrites.ts';
@@ -32,8 +32,6 @@ export interface Newer {
 }
 
 export type JudgedTransaction = Transaction & { readonly events: readonly StateEvent[] };
-
-const endOf = ({ deadline }: LiveRecord): number => deadline || Number.POSITIVE_INFINITY;
 
 /**
  * Finds the effects of one command whose caller may have given up. The model's late/rules.ts says
@@ -145,36 +143,28 @@ export class LateJudge implements LateCommand {
   }
 
   #forbidsChange(event: ChangeEvent, previous: LiveRecord, hash: number): boolean {
-    const { keyspace, key, record, previousNote } = event;
-    const [newer, { session }, { lock }] = [this.#newer, this.#tx, keyspace];
-    const holder = holderOf(keyspace, previous, previousNote);
-    const members = membersOf(keyspace, previous, previousNote);
-    if (members !== undefined) {
-      // Several holders share one deadline, which their library keeps long enough for each.
-      const staysShared = members.length > 1 && record?.token === previous.token;
-      const mayConflict = this.#protectsValues || (previous.deadline !== 0 && !staysShared);
-      const endsAll = record?.token !== previous.token && !this.hasChecked(key);
-      return mayConflict && (this.#hasNewer(hash, members) || (endsAll && newer.has(hash)));
-    }
-    // A large collection's record does not name its holders.
-    const isCollection = lock !== undefined && lock.ownerOf(previous.value) === undefined;
-    const mayHaveHolders = isCollection && previous.deadline !== 0;
-    if (holder === undefined) return (this.#protectsValues || mayHaveHolders) && newer.has(hash);
-    if (lock !== undefined) {
-      const isKept = record !== undefined && lock.ownerOf(record.value) === holder;
-      if (isKept && endOf(record) >= endOf(previous)) return false;
-    } else {
-      // A key that clients put again and again is a value, whichever lease each gives it.
-      const isKept =
-        record !== undefined && (record.lease === previous.lease || previous.version > 1);
-      // A session's epoch already orders its own commands.
-      if (isKept || previous.lease === session?.lease)
+    const newer = this.#newer;
+    const change = holdChangeOf(event, previous, this.#tx.session);
+    const isChecked = this.hasChecked(event.key);
+    switch (change.kind) {
+      case 'keeps-hold':
+        return false;
+      case 'changes-value':
         return this.#protectsValues && newer.has(hash);
+      case 'may-end-unknown-holds':
+        return newer.has(hash);
+      case 'ends-hold':
+        return (
+          newer.wasPassedOn(previous) ||
+          newer.has(isChecked ? memberHash(hash, change.holder) : hash)
+        );
+      case 'changes-members': {
+        if (!this.#protectsValues && !change.mayEndHolds) return false;
+        return (
+          this.#hasNewer(hash, change.members) || (change.endsAll && !isChecked && newer.has(hash))
+        );
+      }
     }
-    return (
-      newer.wasPassedOn(previous) ||
-      newer.has(this.hasChecked(key) ? memberHash(hash, holder) : hash)
-    );
   }
 
   #hasNewer(hash: number, names: readonly ByteString[]): boolean {

@@ -38,6 +38,9 @@ export class Overtaking {
   readonly #holds = new Map<number, MemberId>();
   /** The last late command, by its run and its place in that run. */
   readonly #last: { readonly run: number; readonly at: number };
+  /** The running command, in the same terms. */
+  #run = 0;
+  #at = 0;
   #judge: LateJudge | undefined;
 
   constructor(
@@ -67,20 +70,29 @@ export class Overtaking {
     });
   }
 
-  /** Whether an earlier command of that run's closed connection was lost. */
-  followsHole(run: number, origin: MemberId): boolean {
+  /** The methods below concern this command of this run. */
+  moveTo(run: number, at: number): void {
+    this.#run = run;
+    this.#at = at;
+  }
+
+  /** Whether an earlier command of the run's closed connection was lost. */
+  followsHole(origin: MemberId): boolean {
+    const run = this.#run;
     const follows = this.#broken.has(`${origin} ${this.#pipelines?.[run]}`);
     if (follows) probe('command after a hole skipped in its entry');
     return follows;
   }
 
-  ended(run: number, origin: MemberId, outcome: CommandOutcome): void {
+  ended(origin: MemberId, outcome: CommandOutcome): void {
+    const run = this.#run;
     if (leavesHole(outcome) && this.#pipelines?.[run])
       this.#broken.add(`${origin} ${this.#pipelines[run]}`);
   }
 
-  /** A command of that run starts. The result is its `Transaction.late`. */
-  begin(run: number, tx: JudgedTransaction): LateJudge | undefined {
+  /** The command starts. The result is its `Transaction.late`. */
+  begin(tx: JudgedTransaction): LateJudge | undefined {
+    const run = this.#run;
     const [listed, judged, { origin }] = [this.#listed[run], this.#runs?.[run], tx];
     this.#judge = undefined;
     if (listed === undefined || judged === undefined) return undefined;
@@ -104,9 +116,9 @@ export class Overtaking {
     return this.#judge;
   }
 
-  /** Whether that command, which has caused these events, must be undone. */
-  forbids(run: number, events: readonly StateEvent[]): boolean {
-    const listed = this.#listed[run];
+  /** Whether the command, which has caused these events, must be undone. */
+  forbids(events: readonly StateEvent[]): boolean {
+    const listed = this.#listed[this.#run];
     if (listed === undefined) return false;
     return this.#judge?.isForbidden ?? events.some((event) => changesNewerKey(event, listed));
   }
@@ -116,8 +128,9 @@ export class Overtaking {
     return this.#judge?.replaced;
   }
 
-  /** That command of that run has written. Every member must report the same ones. */
-  committed(run: number, at: number, state: StateReader, applied: AppliedTransaction): void {
+  /** The command has written. Every member must report the same ones. */
+  committed(state: StateReader, applied: AppliedTransaction): void {
+    const [run, at] = [this.#run, this.#at];
     const hasDeparted = this.#runs?.[run]?.hasDeparted;
     // Only late commands read the changes, and noting those of a large MULTI delays renewals.
     const isRead = run < this.#last.run || (run === this.#last.run && at < this.#last.at);

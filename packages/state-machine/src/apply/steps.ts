@@ -1,13 +1,13 @@
 // Names the request or expiry on which apply has thrown, so that a recovery can skip it.
 import { BinaryReader, type Command, decodeCommand, UnknownFormatError } from '@lockstep/model';
-import type { ApplyStep } from './contract/step.ts';
-import type { StateMachineOptions } from './contract.ts';
-import { LockNoteRow } from './records/lock-note.ts';
-import { Slot } from './records/slot.ts';
-import type { WaiterRow } from './records/wait-queue.ts';
-import { LeaseRow } from './store/lease-table.ts';
-import { CHECK_HASH } from './system/procedures.ts';
-import type { MachineTransaction } from './transaction/transaction.ts';
+import type { ApplyStep } from '../contract/step.ts';
+import type { StateMachineOptions } from '../contract.ts';
+import { LockNoteRow } from '../records/lock-note.ts';
+import { Slot } from '../records/slot.ts';
+import type { WaiterRow } from '../records/wait-queue.ts';
+import { LeaseRow } from '../store/lease-table.ts';
+import { CHECK_HASH } from '../system/procedures.ts';
+import type { MachineTransaction } from '../transaction/transaction.ts';
 
 type Expiring = Slot | LeaseRow | LockNoteRow | WaiterRow;
 type Details = Pick<ApplyStep, 'name' | 'tenant' | 'keys'>;

@@ -1,15 +1,20 @@
 import type { Index } from '@lockstep/model';
-import { hashText } from '../records/state-hash.ts';
+import { hashText, type Lanes } from '../records/state-hash.ts';
+
+/** Members compare their state hashes at the multiples of this index. */
+export const HASH_CHECK_ENTRIES = 10_000;
 
 const SIZE = 4096;
 
-/** The state hashes after the latest entries, for comparison with hash checks in the log. They are
- * not replicated state, so a member that has just started has none to compare. */
+/**
+ * The latest state hashes that were computed, for comparison with hash checks in the log. They are
+ * not replicated state, so a member that has just started has none to compare.
+ */
 export class HashRing {
   readonly #indexes = new Float64Array(SIZE);
   readonly #lanes = new Int32Array(2 * SIZE);
 
-  add(index: Index, a: number, b: number): void {
+  add(index: Index, { a, b }: Lanes): void {
     const at = index % SIZE;
     this.#indexes[at] = index;
     this.#lanes[2 * at] = a;

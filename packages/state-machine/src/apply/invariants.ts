@@ -1,9 +1,9 @@
 import type { ByteString } from '@lockstep/model';
-import { checkBridgedLock } from './bridge/bridge-invariants.ts';
-import { lockPlaceAt, parseQueueKey, QUEUE } from './bridge/queue.ts';
-import type { StateEvent, StateReader } from './contract.ts';
-import { checkLock } from './lock/lock-invariants.ts';
-import type { MachineRegistry } from './store/registry.ts';
+import { checkBridgedLock } from '../bridge/bridge-invariants.ts';
+import { lockPlaceAt, parseQueueKey, QUEUE } from '../bridge/queue.ts';
+import type { StateEvent, StateReader } from '../contract.ts';
+import { checkLock } from '../lock/lock-invariants.ts';
+import type { MachineRegistry } from '../store/registry.ts';
 
 /** The costly invariants of the locks that a committed transaction has changed. */
 export function checkChangedLocks(
