@@ -9,7 +9,7 @@ import { Switches } from './switches.ts';
 export const ROOT = fileURLToPath(new URL('../../..', import.meta.url));
 
 /** Workspace packages are bundled from source. Third-party packages stay external. */
-const foreignPackages: Plugin = {
+export const foreignPackages: Plugin = {
   name: 'foreign packages',
   setup: ({ onResolve }) => {
     onResolve({ filter: /^[^./]/ }, ({ path, kind }) =>
