@@ -44,7 +44,8 @@ func New(options Options) (*Client, error) {
 	}
 	connection := newConnection(options, endpoints)
 	c := &Client{connection: connection, closed: make(chan struct{}),
-		leases: &leasePool{connection: connection, newest: map[terms]*lease{}}}
+		leases: &leasePool{connection: connection, newest: map[terms]*lease{}, all: map[*lease]bool{}}}
+	go connection.probeWhileQuiet(c.leases.renewAny)
 	c.open, c.startClose = context.WithCancelCause(context.Background())
 	return c, nil
 }

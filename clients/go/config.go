@@ -111,9 +111,7 @@ func (c *Config[T]) Err() error {
 func (c *Config[T]) Values(ctx context.Context) iter.Seq[T] {
 	return func(yield func(T) bool) {
 		for cmp.Or(ctx.Err(), c.open.Err()) == nil {
-			c.mu.Lock()
-			value, replaced := c.value, c.replaced
-			c.mu.Unlock()
+			value, replaced := c.current()
 			if !yield(value) {
 				return
 			}
@@ -130,6 +128,12 @@ func (c *Config[T]) Values(ctx context.Context) iter.Seq[T] {
 func (c *Config[T]) Close() error {
 	c.close()
 	return nil
+}
+
+func (c *Config[T]) current() (value T, replaced <-chan struct{}) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.value, c.replaced
 }
 
 func (c *Config[T]) follow(first answer) {

@@ -65,7 +65,6 @@ func newConnection(options Options, endpoints []endpoint) *connection {
 	c := &connection{options: options, endpoints: endpoints, turns: make(chan struct{}, txnsMax),
 		failures: map[string]string{}}
 	c.open, c.close = context.WithCancel(context.Background())
-	go c.probeWhileQuiet()
 	return c
 }
 

@@ -4,6 +4,7 @@ module lockstep.invalid/lockstep
 go 1.23
 
 require (
+	github.com/robfig/cron/v3 v3.0.1
 	go.opentelemetry.io/otel v1.0.0
 	go.opentelemetry.io/otel/trace v1.0.0
 	google.golang.org/grpc v1.64.1

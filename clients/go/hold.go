@@ -202,6 +202,14 @@ func (h *Hold) update() (state, time.Time) {
 	return h.state, h.lease.safeUntil()
 }
 
+// stepDown asks the holder to finish. If the client is closing, that stays the reason.
+func (h *Hold) stepDown() {
+	h.update()
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.askToStop(ReasonStepDown, time.Now())
+}
+
 func (h *Hold) askToStop(reason Reason, now time.Time) {
 	if h.state == held {
 		h.asked, h.graceEnd = reason, now.Add(h.contender.client.connection.options.Grace)

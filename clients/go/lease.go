@@ -26,6 +26,7 @@ type leasePool struct {
 	running    sync.WaitGroup
 	mu         sync.Mutex
 	newest     map[terms]*lease
+	all        map[*lease]bool
 }
 
 // A leaseState is what the cluster has last confirmed. The cluster starts a TTL no earlier than the
@@ -77,7 +78,7 @@ func (p *leasePool) take(c claim, room int) (*lease, string) {
 		l = &lease{pool: p, wake: make(chan struct{}, 1), isRetired: room == 0,
 			confirmed: leaseState{terms: wanted, replaced: make(chan struct{})}}
 		l.inUse, l.end = context.WithCancel(p.connection.open)
-		p.newest[wanted] = l
+		p.newest[wanted], p.all[l] = l, true
 		p.running.Add(1)
 		go func() { l.run(wanted); p.running.Done() }()
 	}
@@ -86,6 +87,20 @@ func (p *leasePool) take(c claim, room int) (*lease, string) {
 		return l, ""
 	}
 	return l, fmt.Sprint("-", l.number)
+}
+
+// renewAny renews some lease early. It returns false if no contender needs renewals.
+func (p *leasePool) renewAny() bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for l := range p.all {
+		if l.renewers > 0 && !l.isGone() {
+			l.isRenewalDemanded = true
+			poke(l.wake)
+			return true
+		}
+	}
+	return false
 }
 
 // close gives the revocations a moment. A lease that is not revoked expires.
@@ -154,6 +169,7 @@ func (l *lease) run(wanted terms) {
 		}
 	}
 	l.change(func() {
+		delete(l.pool.all, l)
 		if l.pool.newest[wanted] == l {
 			delete(l.pool.newest, wanted)
 		}

@@ -109,7 +109,7 @@ func parseEndpoint(text string, config *tls.Config) (endpoint, error) {
 	return endpoint{fmt.Sprintf("%s:%d", host, port), config}, nil
 }
 
-// A LockOption configures one call that takes a lock or a permit, or that leads.
+// A LockOption configures one call that takes a lock or a permit, or that leads, schedules or shares.
 type LockOption func(*claim)
 
 // WithTTL sets how long the lock outlives its last renewal. It is rounded up to seconds, and the

@@ -125,14 +125,14 @@ func (c *connection) probe(ctx context.Context) error {
 
 // probeWhileQuiet finds a silent member when no request would. To a waiter or a configuration, it
 // looks like an idle watch. And callers whose contexts end sooner than an attempt never see a timeout.
-// Holders need no probe, because they renew.
-func (c *connection) probeWhileQuiet() {
+// Holders need no probe, because they renew. If the client renews a lease, an early renewal is the probe.
+func (c *connection) probeWhileQuiet(renewAny func() bool) {
 	for sleep(c.open, probeAfter) {
 		c.mu.Lock()
 		isDue := (c.listeners > 0 || c.isSuspect) && time.Since(c.answeredAt) >= probeAfter
 		c.isSuspect = c.isSuspect && !isDue
 		c.mu.Unlock()
-		if isDue {
+		if isDue && !renewAny() {
 			_ = c.probe(c.open) // A failure ends the session's watches.
 		}
 	}

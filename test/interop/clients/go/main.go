@@ -112,8 +112,7 @@ func connect(id string, given object) string {
 	return outcomeOf(err)
 }
 
-func begin(id, client, how string, names any, given object) {
-	var options []lockstep.LockOption
+func optionsOf(given object) (options []lockstep.LockOption) {
 	for option, with := range map[string]func(time.Duration) lockstep.LockOption{
 		"ttl": lockstep.WithTTL, "margin": lockstep.WithMargin, "wait": lockstep.WithWait} {
 		if value, ok := given[option]; ok {
@@ -123,11 +122,15 @@ func begin(id, client, how string, names any, given object) {
 	if owner, ok := given["owner"].(string); ok {
 		options = append(options, lockstep.WithOwner(owner))
 	}
+	return options
+}
+
+func begin(id, client, how string, names any, given object) {
 	ctx, cancel := context.WithCancel(ctx)
 	c := &call{outcome: "pending", endings: make(chan string, 16), cancel: cancel}
 	objects.Store(id, c)
 	go func() {
-		err := c.run(ctx, find[*lockstep.Client](client), how, names, given, options)
+		err := c.run(ctx, find[*lockstep.Client](client), how, names, given, optionsOf(given))
 		c.mu.Lock()
 		defer c.mu.Unlock()
 		c.outcome = outcomeOf(err)
@@ -199,29 +202,34 @@ func (c *call) doWork(ctx context.Context, hold *lockstep.Hold) error {
 	return nil
 }
 
+func flagsOf(work context.Context, hold *lockstep.Hold) string {
+	var flags []string
+	select {
+	case <-hold.Stopping():
+		flags = append(flags, "stopping")
+	default:
+	}
+	if work.Err() != nil {
+		flags = append(flags, "signal")
+	}
+	if hold.Err() == nil {
+		flags = append(flags, "valid")
+	}
+	return strings.Join(flags, " ")
+}
+
 func seen(id string) object {
 	c := find[*call](id)
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	tokens, flags := []int64{}, []string{}
+	tokens, flags := []int64{}, ""
 	for _, hold := range c.holds {
 		tokens = append(tokens, hold.Token())
 	}
 	if len(c.holds) > 0 {
-		hold := c.holds[len(c.holds)-1]
-		select {
-		case <-hold.Stopping():
-			flags = append(flags, "stopping")
-		default:
-		}
-		if c.work.Err() != nil {
-			flags = append(flags, "signal")
-		}
-		if hold.Err() == nil {
-			flags = append(flags, "valid")
-		}
+		flags = flagsOf(c.work, c.holds[len(c.holds)-1])
 	}
-	return object{"tokens": tokens, "flags": strings.Join(flags, " "), "outcome": c.outcome,
+	return object{"tokens": tokens, "flags": flags, "outcome": c.outcome,
 		"jobs": c.jobs.Load(), "ended": c.ended.Load()}
 }
 
@@ -326,7 +334,10 @@ var commands = object{
 		find[*call](id).isFinished.Store(true)
 		find[*call](id).endings <- how
 	},
-	"follow": follow, "followed": find[[]object],
+	"recipe": recipe, "turns": turns, "end": end, "watchedInstances": watchedInstances,
+	"cancelRecipe": func(id string) { find[*recipeCall](id).cancel() },
+	"instances":    func(client, name string) any { return resultOf(find[*lockstep.Client](client).Instances(ctx, name)) },
+	"follow":       follow, "followed": find[[]object],
 	"status": func(client string) lockstep.Status { return find[*lockstep.Client](client).Status() },
 	"put": func(client, key, value string, revision any) any {
 		return resultOf(find[*lockstep.Client](client).Put(ctx, key, []byte(value), conditions(revision)...))
@@ -404,7 +415,7 @@ func main() {
 	for lines := json.NewDecoder(os.Stdin); lines.More(); {
 		var words []any
 		must(0, lines.Decode(&words))
-		if words[1] == "begin" || words[1] == "follow" { // The next line may refer to its call.
+		if words[1] == "begin" || words[1] == "follow" || words[1] == "recipe" { // The next line may refer to its call.
 			answer(words)
 		} else {
 			go answer(words)
