@@ -140,13 +140,6 @@ describe('an S3 server', () => {
       await (await serving(listener, 60_000, { ...files, AWS_REGION: '', ...env })).list('');
     }
     expect(regions).toEqual(['eu-west-1', 'eu-north-1', 'us-east-1', 'auto']);
-
-    writeFileSync(file, '[default]\rregion=eu-west-2\r');
-    const target = await serving(listener, 60_000, { ...files, AWS_REGION: '' });
-    await expect(target.list('')).rejects.toThrow(`${file} has lines that end with CR`);
-    writeFileSync(file, '[default]\nregion=eu-west-2\n');
-    await target.list('');
-    expect(regions.at(-1)).toBe('eu-west-2');
   });
 
   it('lists in pages', async () => {

@@ -52,6 +52,7 @@ describe('files as people save them', () => {
     ['CR', (text) => text.replaceAll('\n', '\r')],
     ['byte order marks', (text) => text.replaceAll('-----BEGIN', '\ufeff-----BEGIN')],
     ['UTF-16', (text) => Buffer.from(`\ufeff${text}`, 'utf16le')],
+    ['a comment in Latin-1', (text) => Buffer.from(`für\n${text}`, 'latin1')],
     ['indented', (text) => text.replace(/^/gm, '    ')],
     ['on one line', (text) => text.replaceAll('\n', ' ')],
     ['joined without a line end', (text) => text.replaceAll('-\n-', '--').trim()],
@@ -59,11 +60,16 @@ describe('files as people save them', () => {
     expect(read(save)).toEqual(read((text) => text));
   });
 
+  const mixed = (text: string, ...encodings: BufferEncoding[]) =>
+    Buffer.concat(encodings.map((encoding) => Buffer.from(`\ufeff${text}`, encoding)));
   const der = new Uint8Array(member.certificate.rawData);
   it.each<[string, string | Uint8Array, string]>([
     ['cert-file', der, 'no PEM certificate (convert DER with `openssl x509 -inform der`'],
     ['cert-file', member.cert.slice(0, -40), 'damaged or incomplete certificate (number 2)'],
     ['cert-file', issuer.pem + member.pem, 'before its issuers'],
+    ['cert-file', Buffer.from(member.cert, 'utf16le'), 'save the whole file as UTF-8'],
+    ['client-crl-file', mixed(listAsPem(list), 'utf8', 'utf16le'), 'save the whole file as UTF-8'],
+    ['trusted-ca-file', mixed(issuer.pem, 'utf16le', 'utf8'), 'save the whole file as UTF-8'],
     ['key-file', member.cert, 'no PEM private key'],
     ['key-file', member.key.replaceAll('PRIVATE', 'ENCRYPTED PRIVATE'), 'decrypt it'],
     ['client-crl-file', list.subarray(0, -1), 'damaged or incomplete revocation list'],

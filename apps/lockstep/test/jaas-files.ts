@@ -83,6 +83,7 @@ export const JAAS_FILES: readonly JaasRow[] = [
   ['UTF-8', server('user_zoë="pä€😀";'), { zoë: 'pä€😀' }],
   ['UTF-8 with a byte order mark', `\ufeff${PLAIN}`, ADA],
   ['UTF-16', Buffer.from(`\ufeff${PLAIN}`, 'utf16le'), ADA],
-  ['Latin-1', Buffer.from(server('user_ada="pä";'), 'latin1'), { ada: 'pä' }],
+  ['Latin-1', Buffer.from(server('user_ada="pä";'), 'latin1'), /line 3.*save the file as UTF-8/],
+  ['a comment in Latin-1', Buffer.from(`// für Ada\n${PLAIN}`, 'latin1'), ADA],
   ['a no-break space before a user', server('\u00a0user_eve="e" user_ada="hush";'), ADA],
 ];

@@ -130,8 +130,7 @@ describe.each<[string, (text: string) => string | Buffer]>([
   ['CR line ends', (text) => text.replaceAll('\n', '\r')],
   ['CRLF and a byte order mark', (text) => `\ufeff${text.replaceAll('\n', '\r\n')}`],
   ['UTF-16LE', (text) => Buffer.from(`\ufeff${text}`, 'utf16le')],
-  ['UTF-16BE without a mark', (text) => Buffer.from(text, 'utf16le').swap16()],
-  ['Latin-1', (text) => Buffer.from(text, 'latin1')],
+  ['UTF-16BE', (text) => Buffer.from(`\ufeff${text}`, 'utf16le').swap16()],
 ])('a file with %s', (_, saved) => {
   it('is read like a clean one', () => {
     const password = file('password', saved('sésame\n'));
@@ -140,6 +139,33 @@ describe.each<[string, (text: string) => string | Buffer]>([
     const zoo = zooCfg(saved('dataDir=données\n# a\nclientPort=1\n')).settings;
     expect([zoo['data-dir'], zoo['listen-zookeeper']]).toEqual(['données/lockstep', '0.0.0.0:1']);
   });
+});
+
+describe('a file that is not in UTF-8, and has no byte order mark', () => {
+  const latin1 = (text: string) => Buffer.from(text, 'latin1');
+
+  it('is read if only its comments are outside ASCII', () => {
+    expect(yaml(latin1('# für\nname: a # für\n')).settings.name).toBe('a');
+    expect(zooCfg(latin1('# für\ndataDir=d\nclientPort=1\n')).settings['data-dir']).toBe(
+      'd/lockstep',
+    );
+  });
+
+  it.each<[string, () => unknown, RegExp]>([
+    ['YAML', () => yaml(latin1('name: a\nredis-password: sésame')), /:2: redis-password/],
+    ['zoo.cfg', () => zooCfg(latin1('clientPort=1\ndataDir=sésame')), /zoo\.cfg:2/],
+    ['a secret', () => yaml(`redis-password-file: ${file('word', latin1('sésame'))}`), /word'/],
+    ['UTF-16', () => yaml(Buffer.from('name: a', 'utf16le')), /--config/],
+  ])('is refused with the place and the cure, and without the value: %s', (_, read, place) => {
+    expect(read).toThrow(place);
+    expect(read).toThrow('save the file as UTF-8');
+    expect(read).not.toThrow('same');
+  });
+});
+
+it('names the line of a \\u in zoo.cfg that Java refuses', () => {
+  const text = '# C:\\users\na=C:\\\\users\ndataDir=C:\\users\\zk\n';
+  expect(() => zooCfg(text)).toThrow(/zoo\.cfg:3.*write a backslash as/);
 });
 
 describe('a password', () => {

@@ -122,21 +122,18 @@ describe("ZooKeeper's log", () => {
     expect(await read(files, true)).toMatchObject({ nodes: 5, verified: false });
   });
 
-  it.each(['/gr??e', '/gr\xf6\xdfe'])(
-    'may have the digest of a name encoded as %s',
-    async (hashed) => {
-      const digestOf = (path: string): bigint => {
-        const tree = new ReplayedTree();
-        tree.apply(readTransaction(txnBytes(1, txn.create(path, 1))));
-        return tree.digest();
-      };
-      const create = txn.create(Buffer.from('/größe').toString('latin1'), 1);
-      const logged = (digest: bigint) =>
-        read({ 'log.1': logFile(1, [txn.withDigest(create, digest)]) });
-      expect(await logged(digestOf(hashed))).toMatchObject({ verified: true });
-      await expect(logged(digestOf('/gr??f'))).rejects.toThrow(/does not match.*charset/);
-    },
-  );
+  it('names the charset as a possible cause of a mismatch, if a name is not ASCII', async () => {
+    const create = txn.create(Buffer.from('/größe').toString('latin1'), 1);
+    const hashedAs = (stored: Txn) => {
+      const tree = new ReplayedTree();
+      tree.apply(readTransaction(txnBytes(1, stored)));
+      return { 'log.1': logFile(1, [txn.withDigest(create, tree.digest())]) };
+    };
+    expect(await read(hashedAs(create))).toMatchObject({ verified: true });
+    const inAscii = hashedAs(txn.create('/gr??e', 1));
+    await expect(read(inAscii)).rejects.toThrow(/größe.*charset.*--skip-hash-check/);
+    expect(await read(inAscii, true)).toMatchObject({ nodes: 5, verified: false });
+  });
 
   it('is refused in an epoch that revisions cannot continue', async () => {
     const files = { 'snapshot.0': EMPTY, 'log.7fffffff00000001': logFile(1, []) };

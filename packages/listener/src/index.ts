@@ -55,7 +55,7 @@ export { holdBody, holdRequest, httpBytesOf, openResponsesOf } from './open-requ
 export { RefusalLog } from './refusal-log.ts';
 export { refuseInTurn } from './refuse-in-turn.ts';
 export { Reloaded, type Secrets } from './reloaded.ts';
-export { isPipe, readSettingFile } from './setting-file.ts';
+export { decodeText, isPipe, readSettingFile } from './setting-file.ts';
 export { createSlicer, paced, settled } from './slicer.ts';
 export { limitBodyStall } from './slow-body.ts';
 export { SocketOutput } from './socket-output.ts';

@@ -1,10 +1,12 @@
-// PEM files as people save them: with any line ends, indented, with a byte order mark or in UTF-16.
+// PEM files as people save them: with any line ends, indented, or joined from several files.
 import { createPrivateKey, type KeyObject, X509Certificate } from 'node:crypto';
+import { decodeText } from './setting-file.ts';
 
 /** A block that is commented out does not start its line. */
-const BEGIN = /(?<=(?:^|-----)[ \t\xc2\xa0]{0,80})-----BEGIN ([A-Z\d ]+)-----/;
+const BEGIN = /(?<=(?:^|-----)[ \t\xa0\ufeff\ufffd]{0,80})-----BEGIN ([A-Z\d ]+)-----/;
 const BLOCK = new RegExp(`${BEGIN.source}(.*?)(-----END \\1-----|(?=-----BEGIN )|$(?!.))`, 'gms');
-const BYTE_ORDER_MARKS = /\xef\xbb\xbf|\xff\xfe|\xfe\xff|\0/g;
+/** The start of a block among a file's bytes, in any encoding. */
+const BEGIN_BYTES = /-\0*B\0*E\0*G\0*I\0*N/g;
 const BASE64 = /^[A-Za-z\d+/]+={0,2}$/;
 const SEQUENCE = 0x30;
 const JAVA_KEY_STORE = Buffer.from('feedfeed', 'hex');
@@ -15,12 +17,17 @@ export interface PemBlock {
   readonly der: Buffer | undefined;
 }
 
+/** Throws an error whose message continues a sentence about the file. */
 export function pemBlocks(bytes: Buffer, labels: RegExp): PemBlock[] {
-  const text = bytes.toString('latin1').replace(BYTE_ORDER_MARKS, '');
+  const text = decodeText(bytes);
+  // PowerShell's `>>` appends UTF-16 to any file. Such a block must not be skipped in silence.
+  if (bytes.toString('latin1').split(BEGIN_BYTES).length > text.split('-BEGIN').length) {
+    throw new Error('has a PEM block that cannot be decoded; save the whole file as UTF-8');
+  }
   return [...text.matchAll(BLOCK)]
     .filter(([, label]) => labels.test(label!))
     .map(([, label, body, end]) => {
-      const base64 = body!.replace(/\s|\xc2/g, '');
+      const base64 = body!.replace(/\s/g, '');
       const isWhole = end !== '' && BASE64.test(base64);
       return { label: label!, der: isWhole ? Buffer.from(base64, 'base64') : undefined };
     });
@@ -62,7 +69,7 @@ export function parseCertificates(bytes: Buffer): Certificates {
 export function parsePrivateKey(bytes: Buffer): KeyObject {
   const [block] = pemBlocks(bytes, /PRIVATE KEY$/);
   if (block === undefined) throw new Error(`contains no PEM private key${advice(bytes, 'pkey')}`);
-  if (block.label.startsWith('ENCRYPTED') || bytes.includes('Proc-Type: 4,ENCRYPTED')) {
+  if (block.label.startsWith('ENCRYPTED') || decodeText(bytes).includes('Proc-Type: 4,ENCRYPTED')) {
     throw new Error('contains an encrypted key; decrypt it with `openssl pkey -in FILE`');
   }
   try {

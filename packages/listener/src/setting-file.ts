@@ -1,4 +1,5 @@
 import { readFileSync, statSync } from 'node:fs';
+import { legacyHookDecode } from '@exodus/bytes/encoding-lite.js';
 
 /** A pipe, such as `<(command)`, can be read only once. */
 const piped = new Map<string, Buffer>();
@@ -18,3 +19,6 @@ export function readSettingFile(path: string): Buffer {
   if (isPipe(path)) piped.set(path, bytes);
   return bytes;
 }
+
+/** UTF-8, or the encoding that a byte order mark names. Bytes that do not fit become U+FFFD. */
+export const decodeText = (bytes: Uint8Array): string => legacyHookDecode(bytes);

@@ -90,7 +90,7 @@ export function readTlsFiles(paths: TlsPaths): TlsFiles {
   };
 }
 
-/** Throws TlsFileError only when the file cannot be read. */
+/** Throws TlsFileError only when the file cannot be read or decoded. */
 export function readCertificates(paths: TlsPaths, file: TlsFile): Certificates {
   return read(paths, file, parseCertificates);
 }

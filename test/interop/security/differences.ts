@@ -66,5 +66,5 @@ export const ZOOKEEPER_IDENTITIES: Readonly<Record<string, string>> = {
   'JAAS: an unknown property in another section': "Only the users' passwords are expanded.",
   'JAAS: UTF-8 with a byte order mark': "The JDK takes the mark for part of the section's name.",
   'JAAS: UTF-16': 'Every settings file may be UTF-16.',
-  'JAAS: Latin-1': 'The JDK replaces each letter outside ASCII, so the password does not work.',
+  'JAAS: Latin-1': 'The JDK accepts the file with a password that does not work.',
 };

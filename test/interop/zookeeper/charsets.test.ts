@@ -30,7 +30,7 @@ describe.runIf(isLong && (hasZooKeeper['3.9'] || process.env.CI))("a JVM's defau
   it.each(['US-ASCII', 'ISO-8859-1'])(
     '%s: names and digest logins survive a restore',
     async (charset) => {
-      const cluster = await startRestored(1, await dataIn(charset));
+      const cluster = await startRestored(1, await dataIn(charset), '--skip-hash-check');
       onTestFinished(() => cluster.stop());
       const errorsOf = async (login: string): Promise<number[]> => {
         const { client, close } = await connectTo(
@@ -48,16 +48,13 @@ describe.runIf(isLong && (hasZooKeeper['3.9'] || process.env.CI))("a JVM's defau
     },
   );
 
-  it.each(['windows-1252', 'KOI8-R', 'GBK', 'EUC-JP'])(
-    '%s: the digest is verified',
-    async (charset) => {
-      const { output, errors } = await status(await dataIn(charset));
-      expect(output, errors).toContain("matches ZooKeeper's own digest");
-    },
-  );
+  it('UTF-8: the digest is verified', async () => {
+    const { output, errors } = await status(await dataIn('UTF-8'));
+    expect(output, errors).toContain("matches ZooKeeper's own digest");
+  });
 
-  it('that is unknown is named as a possible cause, with a remedy that works', async () => {
-    const data = await dataIn('IBM850');
+  it('other than UTF-8 is named as a possible cause, with a remedy that works', async () => {
+    const data = await dataIn('windows-1252');
     expect((await status(data)).errors).toMatch(/charset.*--skip-hash-check/);
     expect(await status(data, '--skip-hash-check')).toMatchObject({ code: 0, errors: '' });
   });

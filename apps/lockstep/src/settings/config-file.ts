@@ -13,7 +13,7 @@ import {
   type Scalar,
 } from 'yaml';
 import { OPTIONS, type Option } from './options.ts';
-import { expandHome, NO_SETTINGS, readTextFile } from './text-file.ts';
+import { expandHome, isUndecoded, NO_SETTINGS, NOT_UTF8, readTextFile } from './text-file.ts';
 
 /** The settings of a YAML file, by option name. */
 export interface ConfigFile {
@@ -110,6 +110,7 @@ export function readConfigFile(path: string): ConfigFile {
       throw refusalOfValue(origin, 'accepts one line of text or a list; check the indentation');
     }
     values[name] = items.map(asTyped).join(',');
+    if (isUndecoded(values[name])) throw refusalOfValue(origin, NOT_UTF8);
     origins[name] = origin;
     if (values[name].trim() === '') blanks.set(name, origin);
   };

@@ -1,4 +1,5 @@
 // The grammar of a JAAS file, as the JDK reads it:  Section { Module flag key=value …; … };
+import { isUndecoded, NOT_UTF8 } from './text-file.ts';
 
 export interface JaasOption {
   readonly key: string;
@@ -55,6 +56,7 @@ function tokensOf(text: string, warn: Warn): Token[] {
   let line = 1;
   for (const { 0: whole, groups, index } of text.matchAll(TOKEN)) {
     const { skipped, word, quoted, closing } = groups!;
+    if (skipped === undefined && isUndecoded(whole)) throw new JaasError(line, NOT_UTF8);
     if (word !== undefined) {
       tokens.push({ kind: 'text', text: word, line });
       if (text[index + whole.length] === '/') warn(line, 'a slash outside quotes begins a comment');

@@ -1,4 +1,6 @@
 import { LockstepError } from '@lockstep/model';
+import { Properties, type PropertyNode } from 'properties-file/parser';
+import { isUndecoded, NOT_UTF8 } from './text-file.ts';
 
 interface Property {
   readonly value: string;
@@ -6,18 +8,22 @@ interface Property {
   readonly hasPrefix: boolean;
 }
 
-/** The key ends at the first `=`, `:` or space that has no backslash before it. */
-const PROPERTY = /^((?:\\.|[^\\=:\s])*)\s*[=:]?\s*(.*)$/s;
-/** An odd number of backslashes at the end. */
-const CONTINUED = /(?<!\\)(\\\\)*\\$/;
-const ESCAPES: Readonly<Record<string, string>> = { t: '\t', n: '\n', r: '\r', f: '\f' };
 const INLINE_COMMENT = /\s(#|!|\/\/)/;
 const NO_INLINE_COMMENTS = 'a comment needs a line of its own';
 
-const unescaped = (text: string): string =>
-  text.replace(/\\(?:u([0-9a-fA-F]{4})|(.))/gs, (_, hex: string | undefined, one: string) =>
-    hex === undefined ? (ESCAPES[one] ?? one) : String.fromCharCode(Number.parseInt(hex, 16)),
-  );
+/** An odd number of backslashes, then a `u` without four hex digits, outside a comment. */
+const BAD_ESCAPE = /^(?!\s*[#!]).*(?<!\\)(\\\\)*\\u(?![\da-fA-F]{4})/;
+
+function parse(path: string, text: string): PropertyNode[] {
+  try {
+    return new Properties(text).getProperties();
+  } catch {
+    // The library's message has no line, and may show a part of a password.
+    const line = text.split('\n').findIndex((one) => BAD_ESCAPE.test(one)) + 1;
+    const why = 'as in Java, \\u needs four hex digits; write a backslash as \\\\';
+    throw new LockstepError('INVALID_OPTION', `${path}:${line}`, 'the line', why);
+  }
+}
 
 /** `key=value` lines as Java reads them. Remembers which keys were asked for. */
 export class JavaProperties {
@@ -28,17 +34,17 @@ export class JavaProperties {
   /** Warnings by key, for values that Java reads differently from what they appear to say. */
   readonly #misread = new Map<string, string>();
 
-  /** `text` has `\n` line ends. A key may have `prefix`, but the plain key takes precedence. */
+  /** A key may have `prefix`, but the plain key takes precedence. Throws INVALID_OPTION. */
   constructor(path: string, text: string, prefix: string) {
     this.path = path;
-    const lines = text.split('\n').map((line) => line.trimStart());
     const plain = new Set<string>();
-    for (let at = 0; at < lines.length; at++) {
-      const line = at + 1;
-      let whole = lines[at]!;
-      if (whole === '' || /^[#!]/.test(whole)) continue;
-      while (CONTINUED.test(whole)) whole = whole.slice(0, -1) + (lines[++at] ?? '');
-      const [key = '', value = ''] = PROPERTY.exec(whole)!.slice(1).map(unescaped);
+    for (const { key: typed, value, startingLineNumber: line } of parse(path, text)) {
+      // Text pasted from a web page may have no-break spaces.
+      const key = typed.trim();
+      if (isUndecoded(key + value)) {
+        throw new LockstepError('INVALID_OPTION', `${path}:${line}`, 'the line', NOT_UTF8);
+      }
+      if (key === '' && value.trim() === '') continue;
       const name = key.startsWith(prefix) ? key.slice(prefix.length) : key;
       if (name === key) plain.add(name);
       else if (plain.has(name)) continue;

@@ -1,9 +1,9 @@
 // A JKS or PKCS #12 store that zoo.cfg names, as the PEM that the TLS code reads.
 
 import type { TlsContainer } from '@lockstep/listener';
-import { readSettingFile } from '@lockstep/listener';
+import { decodeText, readSettingFile } from '@lockstep/listener';
 import { readStoreEntries, type StoreEntries, WrongPassword } from './key-store-formats.ts';
-import { expandHome } from './text-file.ts';
+import { expandHome, isUndecoded, NOT_UTF8 } from './text-file.ts';
 
 export interface StoreSettings {
   /** The keys' common start, such as `ssl.quorum.keyStore`. */
@@ -36,14 +36,14 @@ export class JavaKeyStore implements TlsContainer {
     return this.#last.pem;
   }
 
-  /** ZooKeeper removes one line end. A file from Windows also has a CR, and may have a BOM. */
+  /** ZooKeeper removes one line end. A file from Windows also has a CR. */
   #password(): string {
     const [path] = this.otherFiles;
     if (path === undefined) return this.#settings.password;
     try {
-      return readSettingFile(path)
-        .toString()
-        .replace(/^\ufeff|\r?\n$/g, '');
+      const text = decodeText(readSettingFile(path));
+      if (isUndecoded(text)) throw new Error(`${path}: ${NOT_UTF8}`);
+      return text.replace(/\r?\n$/, '');
     } catch (error) {
       const key = `${this.#settings.name}.passwordPath`;
       throw new Error(`needs ${key}, which cannot be read: ${(error as Error).message}`);

@@ -1,7 +1,7 @@
 // Files with passwords, tokens and keys, which an operator replaces while the member runs.
 import { Reloaded } from '@lockstep/listener';
 import { LockstepError } from '@lockstep/model';
-import { expandHome, readTextFile } from './text-file.ts';
+import { expandHome, isUndecoded, NOT_UTF8, readTextFile } from './text-file.ts';
 
 export interface SettingsLog {
   info(text: string): void;
@@ -17,6 +17,7 @@ const LOOK_MS = 1000;
 export function readSecretLines(origin: string, path: string): string[] {
   const refusal = (why: string) => new LockstepError('INVALID_OPTION', origin, `'${path}'`, why);
   const lines = readTextFile(origin, path).split('\n');
+  if (lines.some(isUndecoded)) throw refusal(NOT_UTF8);
   const secrets = lines.filter((line) => line.trim() !== '');
   if (secrets.length === 0 || secrets.length > LINES_MAX) {
     throw refusal(

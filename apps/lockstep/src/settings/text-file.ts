@@ -1,7 +1,6 @@
-import { isUtf8 } from 'node:buffer';
 import { existsSync } from 'node:fs';
 import { homedir } from 'node:os';
-import { readSettingFile } from '@lockstep/listener';
+import { decodeText, readSettingFile } from '@lockstep/listener';
 import { LockstepError } from '@lockstep/model';
 
 /** With the defaults, the member would form a new cluster of one, and grant locks. */
@@ -17,8 +16,8 @@ export function expandHome(path: string): string {
 }
 
 /**
- * Reads a settings file as editors save it: UTF-8, UTF-16 or Latin-1, with any line ends. The
- * result has `\n` line ends and no byte order mark. Throws INVALID_OPTION that names `option`.
+ * Reads a settings file with any line ends, and returns it with `\n`. Throws INVALID_OPTION that
+ * names `option`. A comment may be in any encoding, so the caller checks values with `isUndecoded`.
  */
 export function readTextFile(option: string, path: string): string {
   const refusal = (why: string) => new LockstepError('INVALID_OPTION', option, `'${path}'`, why);
@@ -28,18 +27,11 @@ export function readTextFile(option: string, path: string): string {
   } catch (error) {
     throw refusal((error as Error).message);
   }
-  const text = decode(bytes);
-  if (text.includes('\0')) throw refusal('it is not text in UTF-8 or UTF-16; save it as UTF-8');
+  const text = decodeText(bytes);
+  if (text.includes('\0')) throw refusal(NOT_UTF8);
   return text.replace(/^\ufeff+/, '').replace(/\r+\n|\r/g, '\n');
 }
 
-function decode(bytes: Buffer): string {
-  const [first, second] = bytes;
-  // Without a byte order mark, UTF-16 shows in the zero byte of its first ASCII character.
-  if ((first === 0xff && second === 0xfe) || second === 0) return decodeAs('utf-16le', bytes);
-  if ((first === 0xfe && second === 0xff) || first === 0) return decodeAs('utf-16be', bytes);
-  return decodeAs(isUtf8(bytes) ? 'utf-8' : 'windows-1252', bytes);
-}
+export const isUndecoded = (value: string): boolean => value.includes('\ufffd');
 
-const decodeAs = (encoding: string, bytes: Buffer): string =>
-  new TextDecoder(encoding).decode(bytes);
+export const NOT_UTF8 = 'it is not text in UTF-8; save the file as UTF-8';

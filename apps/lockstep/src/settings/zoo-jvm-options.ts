@@ -1,6 +1,7 @@
 // Settings that ZooKeeper got as JVM options, and that a migration by zoo.cfg alone would lose.
 import { readdirSync, readFileSync, statSync } from 'node:fs';
 import { dirname, join, resolve } from 'node:path';
+import { decodeText } from '@lockstep/listener';
 
 export type Environment = Readonly<Record<string, string | undefined>>;
 
@@ -69,7 +70,7 @@ function peek(path: string): string {
   try {
     const found = statSync(path);
     const isText = found.isFile() && found.size <= FILE_BYTES_MAX;
-    return isText ? readFileSync(path, 'utf8').replace(/^\ufeff/, '') : '';
+    return isText ? decodeText(readFileSync(path)) : '';
   } catch {
     return '';
   }

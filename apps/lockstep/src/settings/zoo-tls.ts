@@ -1,5 +1,5 @@
 // The TLS settings of a zoo.cfg: for the secure client port, and between members.
-import { readSettingFile } from '@lockstep/listener';
+import { decodeText, readSettingFile } from '@lockstep/listener';
 import type { JavaProperties } from './java-properties.ts';
 import { JavaKeyStore } from './key-store.ts';
 import { formatAddress, parseList } from './option-value.ts';
@@ -134,7 +134,7 @@ function storeOf(file: JavaProperties, name: string, location: string): JavaKeyS
 /** A file that cannot be read is reported when the certificate is loaded. */
 function isEncrypted(path: string): boolean {
   try {
-    return /BEGIN ENCRYPTED|Proc-Type: 4,ENCRYPTED/.test(readSettingFile(path).toString('latin1'));
+    return /BEGIN ENCRYPTED|Proc-Type: 4,ENCRYPTED/.test(decodeText(readSettingFile(path)));
   } catch {
     return false;
   }

@@ -1,6 +1,5 @@
 // Only `openTarget` loads this file, because the S3 client takes long to load.
 import { createHash, getFips, type Hash } from 'node:crypto';
-import { readFile } from 'node:fs/promises';
 import type { Readable } from 'node:stream';
 import { type CompletedPart, S3, type S3ServiceException } from '@aws-sdk/client-s3';
 import { getHomeDir, parseKnownFiles } from '@smithy/core/config';
@@ -190,14 +189,7 @@ async function profileRegion(env: NodeJS.ProcessEnv): Promise<string> {
   const filepath = pathOf(env.AWS_SHARED_CREDENTIALS_FILE, 'credentials');
   const profiles = await parseKnownFiles({ configFilepath, filepath, ignoreCache: true });
   const settings = Object.entries(profiles[env.AWS_PROFILE || 'default'] ?? {});
-  const region = settings.find(([key]) => key.toLowerCase() === 'region')?.[1];
-  if (region) return region;
-  for (const path of [configFilepath, filepath]) {
-    if (!/\r[^\r\n]/.test(await readFile(path, 'utf8').catch(() => ''))) continue;
-    const why = `${path} has lines that end with CR alone; save it with LF or CRLF`;
-    throw new TargetError('failed', 'read the AWS profile', why);
-  }
-  return 'us-east-1';
+  return settings.find(([key]) => key.toLowerCase() === 'region')?.[1] || 'us-east-1';
 }
 
 /** A bucket with Object Lock refuses a part without a checksum. FIPS mode has no MD5. */

@@ -3,6 +3,7 @@ import { createPrivateKey, createPublicKey, KeyObject, webcrypto } from 'node:cr
 import { existsSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { isIP } from 'node:net';
 import { join } from 'node:path';
+import { decodeText } from '@lockstep/listener';
 import { makeDurableDirectory, syncName } from '@lockstep/storage';
 import {
   AuthorityKeyIdentifierExtension,
@@ -64,9 +65,11 @@ export async function createAuthority(name: string): Promise<Authority & KeyedCe
   return { certificate, key: keys.privateKey, certPem: pemOf(certificate), keyPem: keyPemOf(keys) };
 }
 
+const readText = (file: string): string => decodeText(readFileSync(file));
+
 /** Throws unless the files hold a CA that can sign today. */
 export async function readAuthority(files: CertificateFiles): Promise<Authority> {
-  const [certPem, keyPem] = [readFileSync(files.cert, 'utf8'), readFileSync(files.key, 'utf8')];
+  const [certPem, keyPem] = [readText(files.cert), readText(files.key)];
   try {
     const privateKey = createPrivateKey(keyPem);
     const certificate = new X509Certificate(certPem);
@@ -109,7 +112,7 @@ export async function renewCertificate(
 }
 
 export function readCertificate(file: string): X509Certificate {
-  const text = readFileSync(file, 'utf8');
+  const text = readText(file);
   try {
     return new X509Certificate(text);
   } catch {

@@ -1,5 +1,5 @@
 import { createPrivateKey, createPublicKey, createSecretKey, type KeyObject } from 'node:crypto';
-import { readSettingFile } from '@lockstep/listener';
+import { decodeText, readSettingFile } from '@lockstep/listener';
 import { LockstepError, millisecondsOf, parseGoDuration } from '@lockstep/model';
 import type { JwtOptions } from './jwt-tokens.ts';
 
@@ -50,8 +50,8 @@ function keys(
     if (secret.symmetricKeySize === 0) throw new Error('the priv-key file is empty');
     return { signingKey: secret, checkingKey: secret };
   }
-  const signingKey = privateFile && createPrivateKey(readSettingFile(privateFile));
-  const stated = publicFile && createPublicKey(readSettingFile(publicFile));
+  const signingKey = privateFile && createPrivateKey(decodeText(readSettingFile(privateFile)));
+  const stated = publicFile && createPublicKey(decodeText(readSettingFile(publicFile)));
   const derived = signingKey && createPublicKey(signingKey);
   if (stated && derived && !stated.equals(derived)) {
     throw new Error('pub-key does not match priv-key');

@@ -4,7 +4,6 @@ import { OPEN_ACL, READ_ACL } from '../../state/acl.ts';
 import { CONFIG_PATH } from '../../state/cluster-config.ts';
 import { FrameWriter } from '../../wire/jute.ts';
 import { parentPath } from '../../wire/paths.ts';
-import { legacyPathEncoders, type PathEncoder } from './path-charsets.ts';
 import type { Change, DataSink, LoggedTransaction, StoredNode } from './stored-node.ts';
 
 type Create = Extract<Change, { kind: 'create' }>;
@@ -115,33 +114,16 @@ export class ReplayedTree implements DataSink {
 
   /** ZooKeeper's digest: the sum of a CRC-32 of each node's path, data and stat. */
   digest(): bigint {
-    return sumOf(this.nodes.values());
+    const frames = new FrameWriter();
+    let sum = 0n;
+    for (const node of this.nodes.values()) {
+      if (node.path.startsWith('/zookeeper/')) continue;
+      frames.long(node.czxid).long(node.mzxid).long(node.pzxid).long(node.ctime).long(node.mtime);
+      frames.int(node.version).int(node.creates).int(node.aversion).id(node.owner);
+      const path = node.path === '/' ? '' : node.path;
+      const start = crc32(fromByteString(`${path}${node.data ?? ''}`));
+      sum += BigInt(frames.take().reduce((crc, chunk) => crc32(chunk, crc), start));
+    }
+    return sum;
   }
-
-  /** Whether ZooKeeper would have logged that digest, with any default charset. */
-  matchesDigest(expected: bigint): boolean {
-    const whole = this.digest();
-    if (whole === expected) return true;
-    const foreign = [...this.nodes.values()].filter(({ path }) => NOT_ASCII.test(path));
-    if (foreign.length === 0) return false;
-    const missing = expected - (whole - sumOf(foreign));
-    for (const encode of legacyPathEncoders()) if (sumOf(foreign, encode) === missing) return true;
-    return false;
-  }
-}
-
-export const NOT_ASCII = /[\x80-\xff]/;
-
-function sumOf(nodes: Iterable<StoredNode>, encode: PathEncoder = (path) => path): bigint {
-  const frames = new FrameWriter();
-  let sum = 0n;
-  for (const node of nodes) {
-    if (node.path.startsWith('/zookeeper/')) continue;
-    frames.long(node.czxid).long(node.mzxid).long(node.pzxid).long(node.ctime).long(node.mtime);
-    frames.int(node.version).int(node.creates).int(node.aversion).id(node.owner);
-    const path = node.path === '/' ? '' : encode(node.path);
-    const start = crc32(fromByteString(`${path}${node.data ?? ''}`));
-    sum += BigInt(frames.take().reduce((crc, chunk) => crc32(chunk, crc), start));
-  }
-  return sum;
 }

@@ -17,7 +17,7 @@ import { Batches } from '../import/batches.ts';
 import { Finding, noteSchemes, pathText } from '../import/findings.ts';
 import { QUOTA_PATH, SystemNodes } from '../import/system-nodes.ts';
 import { type DataDirectories, replayFiles, stampOfLogs } from './data-files.ts';
-import { NOT_ASCII, ReplayedTree } from './replayed-tree.ts';
+import { ReplayedTree } from './replayed-tree.ts';
 import { type StoredNode, ttlOfOwner } from './stored-node.ts';
 
 /** What the files of a stopped ZooKeeper server hold. */
@@ -53,14 +53,10 @@ export async function readZooKeeperData(
   }
   const { sink: tree, digest, warnings } = replayed;
   const verified = digest !== undefined && !skipDigest;
-  if (verified && !tree.matchesDigest(digest.value)) {
-    const charset = [...tree.nodes.keys()].some((path) => NOT_ASCII.test(path))
-      ? " (with znode names outside ASCII, a rare charset of ZooKeeper's JVM can cause this too)"
-      : '';
+  if (verified && tree.digest() !== digest.value) {
     throw new Error(
       `the tree in ${directories.data} does not match the digest that ZooKeeper logged at ` +
-        `${formatZxid(digest.zxid)}${charset}; use another server's directories, or pass ` +
-        '--skip-hash-check',
+        `${formatZxid(digest.zxid)}${mismatchAdvice(tree)}`,
     );
   }
   const sessions = [...tree.sessions].sort(([a], [b]) => ascending(a, b));
@@ -102,6 +98,17 @@ export async function readZooKeeperData(
     saslNodes: encoded.saslNodes,
     warnings,
   };
+}
+
+/** ZooKeeper stores paths in UTF-8, but its digest hashes them in the JVM's default charset. */
+function mismatchAdvice(tree: ReplayedTree): string {
+  const path = [...tree.nodes.keys()].find((one) => /[\x80-\xff]/.test(one));
+  if (path === undefined) return "; use another server's directories, or pass --skip-hash-check";
+  return (
+    `. For names outside ASCII, such as ${pathText(path)}, the digest can be checked only if the ` +
+    "default charset of ZooKeeper's JVM was UTF-8. If it was not, pass --skip-hash-check; the " +
+    "files' checksums are still verified. Otherwise use another server's directories"
+  );
 }
 
 /** Turns a replayed tree into import commands, in an order that depends on the tree alone. */
