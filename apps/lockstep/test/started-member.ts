@@ -2,7 +2,7 @@ import { ETCD } from '@lockstep/adapter-etcd';
 import { caughtUp } from '@lockstep/replica';
 import { pino } from 'pino';
 import { ADAPTERS } from '../src/adapters/registry.ts';
-import { openMember } from '../src/commands/run/serve.ts';
+import { openMember } from '../src/commands/run/serve/open-member.ts';
 import { openMemberData } from '../src/member/data.ts';
 import { readServeSettings } from '../src/settings/sources.ts';
 

@@ -12,7 +12,7 @@ import { expandHome } from '../settings/text-file.ts';
 import { nodeClock } from './node-ports.ts';
 import type { Closable } from './shutdown.ts';
 
-interface PreparedBackup {
+export interface PreparedBackup {
   /** The highest revision in the archive. Undefined if it holds no cluster. */
   highest(): Promise<Point | undefined>;
   start(
