@@ -10,6 +10,7 @@ import sqlite from 'node-sqlite3-wasm';
 import Redlock from 'redlock';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { interopAddresses, interopPorts, useOneMember } from '../support/interop-cluster.ts';
+import { readManual } from '../support/manual.ts';
 import { spawnTied } from '../support/processes.ts';
 import { isLong } from '../support/rounds.ts';
 import { testsWith } from '../support/tools.ts';
@@ -272,7 +273,7 @@ attempt("GUARD after a reconnect:", guarded)`;
   );
 
   it('SQL: the previous holder cannot write after the new one has read', () => {
-    const page = readFileSync(join(ROOT, 'docs/guides/fencing.md'), 'utf8');
+    const page = readManual('docs/guides/fencing.md');
     const statements = page.slice(page.indexOf('## One row')).match(/^(ALTER|UPDATE) .*;/gm);
     const [once, beforeRead, write] = statements as [string, string, string];
     const database = new sqlite.Database(':memory:');

@@ -170,6 +170,20 @@ export const LONG_AT_SHORT_SIZE: readonly string[] = [
   ...inTest('chaos/chaos', 'system/client-faults', 'system/large-requests'),
 ];
 
+/** They run the manual's programs. `.ci/long released-programs` gives them the last release's. */
+export const RUN_THE_MANUAL: readonly string[] = inTest(
+  'interop/bridge/migration',
+  'interop/clients/install',
+  'interop/consul/guide',
+  'interop/fencing-pages/existing-locks',
+  'interop/fencing-pages/one-lock',
+  'interop/install/server',
+  'interop/redis-guide',
+  'interop/redis/tenant-applications/applications',
+  'system/client-programs',
+  'system/libraries',
+);
+
 /** These start first. Without an earlier run's durations, Vitest would go by the files' sizes. */
 export const LONGEST: readonly string[] = inTest(
   'system/stored-releases/stored-releases',

@@ -17,6 +17,7 @@ import {
   LONG_ONLY,
   LONGEST,
   ON_NEWEST_NODE,
+  RUN_THE_MANUAL,
 } from './suite-lists.ts';
 
 const FILES = testFiles();
@@ -35,6 +36,7 @@ const LISTS = {
     LONG_ONLY,
     LONGEST,
     ON_NEWEST_NODE,
+    RUN_THE_MANUAL,
   ],
   'tools/bench/src/target-table.ts': [TIMED],
 };
@@ -60,6 +62,10 @@ const MODES: Readonly<Record<string, (file: string) => boolean>> = {
   // `.ci/long --short costly`
   'short-costly': (file) =>
     COSTLY.includes(file) && !LONG_AT_SHORT_SIZE.includes(file) && !hasOwnPart(file),
+  // `.ci/long released-programs`
+  manual: (file) => RUN_THE_MANUAL.includes(file),
+  // `.ci/long --short released-programs`
+  'short-manual': (file) => RUN_THE_MANUAL.includes(file) && !LONG_ONLY.includes(file),
   // The other parts of `.ci/long --short`
   short: (file) =>
     (LONG_ONLY.includes(file) || LONG_AT_SHORT_SIZE.includes(file)) &&

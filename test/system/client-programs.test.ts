@@ -1,4 +1,5 @@
 // Programs on top of @lockstep/client: the examples in its docs, and `lockstep elect`.
+
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
@@ -7,6 +8,7 @@ import { join } from 'node:path';
 import { afterAll, afterEach, describe, expect, it, onTestFinished } from 'vitest';
 import { LONG, useMember } from '../../packages/client/test/harness.ts';
 import { Cluster, MAIN } from '../support/cluster.ts';
+import { readManual } from '../support/manual.ts';
 import { isLong } from '../support/rounds.ts';
 import { ROOT } from '../support/tarballs.ts';
 import { until } from '../support/until.ts';
@@ -19,7 +21,7 @@ const started: ChildProcess[] = [];
 const PAGES = ['leader-election', 'locks', 'run-once', 'shared-configuration', 'shutting-down']
   .map((name) => `docs/guides/${name}.md`)
   .concat('packages/client/README.md')
-  .map((page) => readFileSync(join(ROOT, page), 'utf8'))
+  .map(readManual)
   .join('\n');
 for (const [, code, file] of PAGES.matchAll(/^```js\n(\/\/ (\S+)\n.*?)^```$/gms)) {
   writeFileSync(join(directory, file!), code!);

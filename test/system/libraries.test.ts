@@ -4,6 +4,7 @@ import { tmpdir } from 'node:os';
 import { basename, join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { EtcdFixture } from '../../packages/adapter-etcd/test/etcd-fixture.ts';
+import { manualPath, readManual } from '../support/manual.ts';
 import { freePorts } from '../support/ports.ts';
 import { spawnTied } from '../support/processes.ts';
 import { isLong } from '../support/rounds.ts';
@@ -18,7 +19,7 @@ const read = (path: string): string => readFileSync(join(ROOT, path), 'utf8');
 
 /** The first block of that language in a library's README. */
 const printed = (library: string, language: string): string =>
-  read(`packages/${library}/README.md`).split(`\`\`\`${language}\n`)[1]!.split('```')[0]!;
+  readManual(`packages/${library}/README.md`).split(`\`\`\`${language}\n`)[1]!.split('```')[0]!;
 
 /** Compiles under `strict`, and checks the libraries' declarations too. */
 async function compile(project: string, ...files: string[]): Promise<void> {
@@ -107,7 +108,7 @@ describe.runIf(isLong)('the engine packages, installed together', () => {
 
   async function runExample(folder: string, ...args: string[]): Promise<string[]> {
     const copy = join(project, basename(folder));
-    cpSync(join(ROOT, 'packages', folder), copy, { recursive: true });
+    cpSync(manualPath(`packages/${folder}`), copy, { recursive: true });
     const output = await run(copy, join(ROOT, 'node_modules/.bin/tsx'), 'main.ts', ...args);
     return output.trim().split('\n');
   }

@@ -59,7 +59,8 @@ export { POSITION, type Position, readPosition } from './recovery/position-messa
 export { type MemberReplica, openReplica } from './replica.ts';
 export { LATENCY_BOUNDS_MS, NOT_TIMED, RequestMeter } from './request-meter.ts';
 export { backgroundSink } from './requests/subscribers.ts';
-export { clientsOf, readIndex } from './shorthands.ts';
+/** @public */
+export { clientsOf, quorumLossOf, readIndex } from './shorthands.ts';
 export { LocalCheckpoint } from './testing/local-checkpoint.ts';
 export {
   createLocalReplica,

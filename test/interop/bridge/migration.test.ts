@@ -7,6 +7,7 @@ import { promisify } from 'node:util';
 import { expect, it, onTestFinished } from 'vitest';
 import * as pg from '../../../packages/fencing/examples/postgresql.ts';
 import { Cluster, MAIN } from '../../support/cluster.ts';
+import { readManual } from '../../support/manual.ts';
 import { spawnTied } from '../../support/processes.ts';
 import { Relay } from '../../support/relay.ts';
 import { isLong } from '../../support/rounds.ts';
@@ -22,7 +23,7 @@ const SOURCES = {
   js: 'migration/worker.mjs',
 };
 
-const GUIDE = readFileSync(here('../../../docs/guides/move-a-fleet.md'), 'utf8');
+const GUIDE = readManual('docs/guides/move-a-fleet.md');
 const blocksOf = (language: string): string[] =>
   [...GUIDE.matchAll(new RegExp(`^\`\`\`${language}\n(.*?)^\`\`\``, 'gms'))].map(
     ([, code]) => code!,

@@ -1,12 +1,13 @@
 // Runs the shell blocks of the migration guide in order, against a real Consul and a member.
-import { readFileSync } from 'node:fs';
+
 import { expect, it, onTestFinished } from 'vitest';
 import { MAIN } from '../../support/cluster.ts';
+import { readManual } from '../../support/manual.ts';
 import { isLong } from '../../support/rounds.ts';
 import { Command } from './command.ts';
 import { CONSUL, ConsulCluster, clientEnvironment, RealConsul, testsWithFile } from './servers.ts';
 
-const GUIDE = readFileSync(new URL('../../../docs/guides/from-consul.md', import.meta.url), 'utf8');
+const GUIDE = readManual('docs/guides/from-consul.md');
 
 const withoutTimesAndTokens = (text: string): string =>
   text.replace(/in [\d.]+ s$/gm, 'in TIME').replace(/^true \d+$/gm, 'true TOKEN');

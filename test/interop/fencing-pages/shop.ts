@@ -1,13 +1,14 @@
 // The cluster and the fenced table that the programs expect.
+
 import { mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import pg from 'pg';
 import { afterAll, beforeAll, type TestContext } from 'vitest';
 import { lockstep } from '../../../apps/lockstep/test/run-command.ts';
 import { Cluster } from '../../support/cluster.ts';
+import { manualPath, readManual } from '../../support/manual.ts';
 import { freePorts } from '../../support/ports.ts';
 import { type PostgresqlOnTcp, startPostgresqlOnTcp } from '../../support/postgresql.ts';
-import { ROOT } from '../../support/tarballs.ts';
 import { listedLock } from './observer.ts';
 import { Seller } from './seller.ts';
 
@@ -19,8 +20,7 @@ const DEMO_PORTS = {
   consul: [8500, 28500, 38500],
 };
 
-export const guide = (name: string): string =>
-  readFileSync(join(ROOT, `docs/guides/${name}.md`), 'utf8');
+export const guide = (name: string): string => readManual(`docs/guides/${name}.md`);
 
 export function useShops() {
   const page = guide('locks');
@@ -62,7 +62,7 @@ export function useShops() {
   }
 
   function saveExamples(path: string): void {
-    const folder = join(ROOT, 'examples', path);
+    const folder = manualPath(`examples/${path}`);
     for (const name of readdirSync(folder, { recursive: true, encoding: 'utf8' })) {
       if (/\.(py|go|java)$/.test(name)) save(name, readFileSync(join(folder, name), 'utf8'));
     }

@@ -1,8 +1,10 @@
 // The bank example and the guides that build on it, installed from tarballs outside the clone.
+
 import { cpSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
 import { startTestServer } from '../../../apps/lockstep/testing/index.cjs';
+import { manualPath, readManual } from '../../support/manual.ts';
 import { type PostgresqlOnTcp, startPostgresqlOnTcp } from '../../support/postgresql.ts';
 import { isLong } from '../../support/rounds.ts';
 import { pack, ROOT, run } from '../../support/tarballs.ts';
@@ -55,7 +57,7 @@ export function testBankExample(parent: string): void {
 
   beforeAll(async () => {
     database = await startPostgresqlOnTcp();
-    cpSync(join(ROOT, 'examples/bank'), project, { recursive: true });
+    cpSync(manualPath('examples/bank'), project, { recursive: true });
     const libraries = await pack(ROOT, project, '-w', 'packages/client', '-w', 'packages/fencing');
     const all = [...libraries, ...(isLong ? ['jest@30', 'vitest@4'] : [])];
     await run(project, 'npm', 'install', '--prefer-offline', '--no-audit', '--no-fund', ...all);
@@ -63,7 +65,7 @@ export function testBankExample(parent: string): void {
       /```sh\n(psql .*?)```/s.exec(readFileSync(join(project, 'README.md'), 'utf8'))![1]!,
     );
     for (const guide of ['two-locks', 'testing']) {
-      const page = readFileSync(join(ROOT, `docs/guides/${guide}.md`), 'utf8');
+      const page = readManual(`docs/guides/${guide}.md`);
       for (const [, code, file] of page.matchAll(/^```\w+\n(\S+ (\S+)\n.*?)^```$/gms)) {
         writeFileSync(join(project, file!), code!);
       }

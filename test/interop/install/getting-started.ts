@@ -1,10 +1,12 @@
 // Follows docs/getting-started.md. Only the ports and the project's folder differ.
+
 import { once } from 'node:events';
-import { readFileSync, writeFileSync } from 'node:fs';
+import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, onTestFinished } from 'vitest';
+import { readManual } from '../../support/manual.ts';
 import { spawnTied } from '../../support/processes.ts';
-import { ROOT, run, userEnvironment } from '../../support/tarballs.ts';
+import { run, userEnvironment } from '../../support/tarballs.ts';
 import { until } from '../../support/until.ts';
 import type { InstalledDemo } from './readme-example.ts';
 
@@ -13,7 +15,7 @@ interface Step {
   readonly output: string;
 }
 
-const PAGE = readFileSync(join(ROOT, 'docs/getting-started.md'), 'utf8');
+const PAGE = readManual('docs/getting-started.md');
 const PROGRAM = /^```js\n(.*?)^```/ms.exec(PAGE)![1]!;
 const [INSTALL, DEMO, PROJECT, FIRST, PAUSED, NEXT, RESUMED, RESULT, ...UNTESTED] = [
   ...PAGE.matchAll(/^```sh\n(.*?)^```/gms),

@@ -1,11 +1,12 @@
 import type { ChildProcess } from 'node:child_process';
 import { once } from 'node:events';
-import { existsSync, readFileSync } from 'node:fs';
+import { existsSync } from 'node:fs';
 import { delimiter, join } from 'node:path';
 import { expect } from 'vitest';
+import { readManual } from '../../support/manual.ts';
 import { freePortRange } from '../../support/ports.ts';
 import { spawnTied } from '../../support/processes.ts';
-import { ROOT, userEnvironment } from '../../support/tarballs.ts';
+import { userEnvironment } from '../../support/tarballs.ts';
 import { testsWith } from '../../support/tools.ts';
 import { until } from '../../support/until.ts';
 
@@ -28,7 +29,7 @@ export const hasClients =
 
 /** The commands under "Try it", each with the output that the README shows for it. */
 function readExample(): { command: string; output: string }[] {
-  const readme = readFileSync(join(ROOT, 'README.md'), 'utf8');
+  const readme = readManual('README.md');
   const section = /^## Try it\n.*?^## /ms.exec(readme)?.[0] ?? '';
   const block = [...section.matchAll(/^```sh\n(.*?)^```/gms)].map(([, lines]) => lines).join('');
   const steps: { command: string; output: string }[] = [];

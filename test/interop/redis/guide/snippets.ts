@@ -1,11 +1,12 @@
-import { readFileSync } from 'node:fs';
+import { readManual } from '../../../support/manual.ts';
 
-const GUIDE = new URL('../../../../docs/guides/from-redis-locks.md', import.meta.url);
+const GUIDE = readManual('docs/guides/from-redis-locks.md');
 
 /** The code blocks of the migration guide. */
-export const BLOCKS = [...readFileSync(GUIDE, 'utf8').matchAll(/^```(\w*)\n(.*?)^```$/gms)].map(
-  ([, language, text]) => ({ language: language!, text: text!.trim() }),
-);
+export const BLOCKS = [...GUIDE.matchAll(/^```(\w*)\n(.*?)^```$/gms)].map(([, language, text]) => ({
+  language: language!,
+  text: text!.trim(),
+}));
 
 export const blocksIn = (language: string): string[] =>
   BLOCKS.filter((block) => block.language === language).map(({ text }) => text);

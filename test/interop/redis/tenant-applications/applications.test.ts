@@ -1,4 +1,5 @@
 // Real applications for several tenants at once, connected by the examples in the docs.
+
 import { execSync } from 'node:child_process';
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -7,6 +8,7 @@ import { fileURLToPath } from 'node:url';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { MAIN, Member, type MemberPorts } from '../../../support/cluster.ts';
 import { JVM_FLAGS } from '../../../support/java.ts';
+import { readManual } from '../../../support/manual.ts';
 import { freePortRange } from '../../../support/ports.ts';
 import { isLong } from '../../../support/rounds.ts';
 import { TOOLS } from '../../../support/tools.ts';
@@ -48,7 +50,7 @@ describe.runIf(isLong && [CELERY, SHEDLOCK].every(testsWithFile))(
 
     /** The block of code after these words. */
     function example(words: string): string {
-      const page = readFileSync(pathOf('../../../../docs/operations/tenants.md'), 'utf8');
+      const page = readManual('docs/operations/tenants.md');
       const [, code] = new RegExp(`${words}:\\n\\n\`{3}\\w+\\n(.*?)\`{3}`, 's').exec(page)!;
       return code!.replace('10.0.0.1', '127.0.0.1').replace('6380', port);
     }
