@@ -3,6 +3,7 @@ export { type ConsulOptions, type OpenConsul, openConsul } from './listener.ts';
 export { OrphanedSessions } from './local/orphaned-sessions.ts';
 export { sharedSessionsOf } from './local/shared-sessions.ts';
 export { consulExtension } from './procedures/extension.ts';
+/** @public */
 export { ConsulApi, type ConsulApiOptions } from './session/api.ts';
 export {
   ENTRIES as CONSUL_ENTRIES,

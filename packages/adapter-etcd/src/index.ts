@@ -1,14 +1,14 @@
 export { etcdAdapter } from './adapter.ts';
-export { BoltFormatError, BoltReader } from './backup/bolt-reader.ts';
+export { BoltReader } from './backup/bolt-reader.ts';
 export {
-  type EtcdContents,
   etcdContents,
   importCommands,
   isWrittenByEtcd,
 } from './backup/etcd-import.ts';
+/** @public */
 export { type EtcdServerHandle, type EtcdServerOptions, startEtcdServer } from './listener.ts';
 export { parseTokenOption } from './local/auth/token-option.ts';
-export { AutoCompaction, type AutoCompactionOptions } from './local/auto-compaction.ts';
+export { AutoCompaction } from './local/auto-compaction.ts';
 export { WatchHub } from './local/hub.ts';
 export { LeaderMonitor } from './local/leader-monitor.ts';
 export { listEtcdLocks } from './local/locks/inspector.ts';
@@ -32,19 +32,17 @@ export { etcdExtension } from './procedures/procedures.ts';
 export { routes } from './services/routes.ts';
 export { refusal } from './session/admission.ts';
 export { isLateGrpcJsResponse } from './session/grpc-js/late-response.ts';
-export type { MetricsSource } from './session/http.ts';
 export { isEtcdAuthEnabled } from './state/auth/keyspaces.ts';
 export {
   ETCD,
-  type EtcdRecord,
   type EtcdValue,
   valueBytes,
-  valueLeaseId,
 } from './state/keyspace.ts';
 export { sharedLeaseIn } from './state/locks/recognize.ts';
 export { writeDelete, writePut, writeTxn } from './state/operation.ts';
 export { autoCompactionPeriod, autoCompactionRevisions } from './state/options.ts';
 export * as etcdApi from './wire/api.ts';
+/** @public */
 export type { EtcdPorts, RpcError, StreamCall } from './wire/call.ts';
 export type { ClientConnection } from './wire/connection.ts';
 export type { Route } from './wire/route.ts';

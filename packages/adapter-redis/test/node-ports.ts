@@ -1,7 +1,6 @@
 import type { Clock } from '@lockstep/model';
 
 export {
-  nodeClock,
   nodeRandom,
   nodeScheduler,
 } from '../../../apps/lockstep/src/member/node-ports.ts';

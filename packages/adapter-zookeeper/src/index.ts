@@ -3,12 +3,11 @@ export { FOUR_LETTER_WORDS } from './admin/four-letter.ts';
 export { ZookeeperServer } from './core.ts';
 export {
   startZookeeperServer,
-  type ZookeeperServerCounts,
   type ZookeeperServerHandle,
 } from './listener.ts';
 export type { AuthenticationOptions } from './local/authentication.ts';
 export { Distribution } from './local/distribution.ts';
-export { listZookeeperLocks, type RecipeRow } from './local/locks/inspector.ts';
+export { listZookeeperLocks } from './local/locks/inspector.ts';
 export { ReplicationMeasures } from './local/replication-measures.ts';
 export type { SaslExchange, SaslStep } from './local/sasl.ts';
 export {
@@ -32,7 +31,7 @@ export { encodeIdentities, OPEN_ACL } from './state/acl.ts';
 export type { Ensemble } from './state/cluster-config.ts';
 export { ZOOKEEPER_PROTOCOL, type ZookeeperEvent } from './state/events.ts';
 export { formatZxid } from './state/imported-node.ts';
-export type { OperationResult, TreeOperation } from './state/operations.ts';
+export type { TreeOperation } from './state/operations.ts';
 export { enforceQuota } from './state/quotas.ts';
 export {
   childrenIndex,
@@ -42,7 +41,5 @@ export {
   ZOOKEEPER_KEYSPACE,
 } from './state/tree.ts';
 export { ErrorCode } from './wire/errors.ts';
-export { FrameAssembler } from './wire/frame-assembler.ts';
-export { FrameWriter, JuteReader } from './wire/jute.ts';
 export { AddWatchMode, EventType, OpCode, Xid } from './wire/opcodes.ts';
 export { isWildcard, parseServer, parseServerId, type ServerLine } from './wire/server-line.ts';

@@ -12,6 +12,7 @@ export {
 export * from './format/index.ts';
 export * from './restore/index.ts';
 export { MemoryTarget } from './target/memory.ts';
+/** @public */
 export { isTargetUrl, openTarget, parseTarget, type TargetOptions } from './target/open-target.ts';
 export {
   type Bytes,

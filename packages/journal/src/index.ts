@@ -1,6 +1,6 @@
 export { directoryFiles, type JournalFiles, memoryFiles } from './files.ts';
 export { BEGINNING, commonGaps, type Point, type Span } from './gaps.ts';
-export { type GapScope, Journal } from './journal.ts';
+export { Journal } from './journal.ts';
 export {
   BLANK,
   type Cursor,

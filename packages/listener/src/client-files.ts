@@ -29,15 +29,6 @@ export function whenFilesRunShort(close: () => void): void {
 export const clientHandshakesOf = (server: Server): HandshakePool | undefined =>
   ports.has(server) ? handshakes : undefined;
 
-/**
- * Keeps clients from using up the file descriptors. When a member fails, its clients move to the
- * others, and a member that cannot open its next log segment stops too. Excess connections are
- * closed at once, so that their clients try another member.
- */
-export function keepFilesFree(server: Server): void {
-  limitClients(server, 'client');
-}
-
 /** What a port does with a connection for which no descriptor is left. */
 export interface WhenFull {
   /** The protocol's error. It is not sent over TLS, where it would need a handshake. */
@@ -45,7 +36,11 @@ export interface WhenFull {
   readonly onRefusal?: () => void;
 }
 
-/** Like `keepFilesFree`, for a named port. Add the server's connection listeners first. */
+/**
+ * Keeps clients from using up the file descriptors. When a member fails, its clients move to the
+ * others, and a member that cannot open its next log segment stops too. Excess connections are
+ * closed at once, so that their clients try another member. Add the connection listeners first.
+ */
 export function limitClients(server: Server, port: string, whenFull: WhenFull = {}): void {
   const refused = (host: string | undefined): void => {
     countRefusal('open-files', clientOn(port, host));

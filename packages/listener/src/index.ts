@@ -2,7 +2,6 @@ export { AcceptFirst } from './accept-first.ts';
 export {
   type Caller,
   type ClusterAccess,
-  hasLogin,
   isAdminDataOpen,
   isAdministrator,
   isSecured,
@@ -18,14 +17,13 @@ export {
   onceTrustIsKnown,
 } from './admission.ts';
 export { type AdministrativeAct, type Audit, protocolCaller } from './audit.ts';
-export { BACKLOG_LIMITS, Backlogs, type Consumer } from './backlogs.ts';
+export { Backlogs, type Consumer } from './backlogs.ts';
 export { commonNameOf, distinguishedNameOf } from './certificate-name.ts';
 export { allows, clientUsageFault, namesAnyHost, namesHost } from './chain.ts';
-export { clientPlaces, keepFilesFree, limitClients, whenFilesRunShort } from './client-files.ts';
+export { clientPlaces, limitClients, whenFilesRunShort } from './client-files.ts';
 export { type CredentialOptions, Credentials } from './credentials.ts';
 export { certificateFields, type Element as DerElement, elementsOf } from './der.ts';
 export { dismissCrowd, onDismissal } from './dismissals.ts';
-export { endSocket } from './end-socket.ts';
 export { observeTakenAddresses } from './further-addresses.ts';
 export { FOREIGN_ORIGIN, HttpRules, UNKNOWN_HOST } from './http-rules.ts';
 export { createHttpServer, HTTP_HEADERS_MAX } from './http-server.ts';
@@ -71,7 +69,6 @@ export {
 } from './tls-files.ts';
 export {
   ADMINISTRATION_REFUSED,
-  type ClientTrust,
   certificateNameOf,
   describeSocket,
   type IsProtected,

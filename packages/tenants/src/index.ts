@@ -1,3 +1,4 @@
+/** @public */
 export {
   isTenantPrincipal,
   type NameSpace,
@@ -6,7 +7,6 @@ export {
   type TenantUsage,
   type Use,
 } from '@lockstep/state-machine';
-export type { ConnectionCounts } from './local/connections.ts';
 export { gateOf, type LoginAttempt, type TenantGate } from './local/gate.ts';
 export { isSignedLogin, signLogin } from './local/login-key.ts';
 export type { RefusedName } from './local/refused-names.ts';
@@ -17,7 +17,6 @@ export {
   newSecret,
 } from './local/secret.ts';
 export {
-  type AuthAction,
   encodeAuth,
   encodeChange,
   encodeRemove,
@@ -26,21 +25,18 @@ export {
 export { restoreCommands, savedTenants } from './procedures/restore.ts';
 export {
   belowUse,
-  DEFAULT_LIMITS,
   defaultPrefixes,
   planChange,
   Refusal,
-  TENANT_LIMITS,
   type TenantChange,
   unknownTenant,
 } from './state/change.ts';
 export {
   recount,
   TENANTS,
-  type TenantDirectory,
   tenantOf,
   tenantsOf,
   usageOf,
 } from './state/directory.ts';
-export type { Credential, Limits, NewCredential, Prefix, TenantRecord } from './state/record.ts';
+export type { Credential, Limits, Prefix, TenantRecord } from './state/record.ts';
 export type { Tenant } from './state/tenant.ts';

@@ -15,7 +15,7 @@ import { adminTokenFor, memberSecurity } from './credentials.ts';
 import { withDeadline } from './deadline.ts';
 import { openHttp, textOf } from './http-client.ts';
 
-export { memberSecurity, trustMembers } from './credentials.ts';
+export { trustMembers } from './credentials.ts';
 
 const ANSWER_MS_MAX = 5000;
 /** A member answers a change only after applying it, or after its own timeout. */

@@ -18,7 +18,6 @@ export const cut = (title: string): Column => ({ title, ifTooWide: 'cut' });
 
 export const red = (text: string): Cell => ({ text, color: 'red' });
 export const green = (text: string): Cell => ({ text, color: 'green' });
-export const yellow = (text: string): Cell => ({ text, color: 'yellow' });
 
 /** A longer cell overflows its column. Otherwise one long name would pad every row. */
 const COLUMN_WIDTH_MAX = 100;

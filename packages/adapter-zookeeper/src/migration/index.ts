@@ -9,6 +9,5 @@ export {
   type ImportTarget,
   ReplicaImportTarget,
 } from './import/target.ts';
-export type { DataDirectories } from './restore/data-files.ts';
 export { readNodeTypes } from './restore/node-types.ts';
 export { readZooKeeperData, type ZooKeeperData } from './restore/zookeeper-data.ts';
