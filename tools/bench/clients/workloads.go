@@ -7,6 +7,7 @@ import (
 	"io"
 	"log"
 	"os"
+	"strings"
 	"time"
 
 	"github.com/go-zookeeper/zk"
@@ -17,6 +18,7 @@ import (
 )
 
 type client struct {
+	// An etcd client may get several, joined by commas.
 	address string
 	// A name that all clients of this process share, and one that only this client uses.
 	shared, own string
@@ -37,7 +39,7 @@ var (
 )
 
 func (c client) etcd() *clientv3.Client {
-	config := clientv3.Config{Endpoints: []string{c.address}, Logger: zap.NewNop()}
+	config := clientv3.Config{Endpoints: strings.Split(c.address, ","), Logger: zap.NewNop()}
 	if secret != "" {
 		config.Username, config.Password = tenant, secret
 	}

@@ -13,4 +13,6 @@ export interface Plan {
   readonly members: readonly (readonly string[])[];
   /** The virtual time of one iteration of the event loop. */
   readonly stepMs: number;
+  /** Replaces the build's distance between hash checks. */
+  readonly hashCheckEntries: number;
 }

@@ -1,6 +1,6 @@
 // Counts the instructions and the allocated bytes of a lock cycle. See the README for the method.
 import { spawnSync } from 'node:child_process';
-import { mkdtempSync, rmSync } from 'node:fs';
+import { existsSync, mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { parseArgs } from 'node:util';
@@ -16,6 +16,9 @@ const PREDICTABLE = [
   '--hash-seed=1',
   '--random-seed=1',
 ];
+
+/** Syncs are not counted, and on a disk they would take most of the time. */
+const SCRATCH = existsSync('/dev/shm') ? '/dev/shm' : tmpdir();
 
 const ROWS = new Map(
   (Object.keys(RECIPES) as Protocol[]).flatMap((protocol): [string, Row][] => [
@@ -38,7 +41,10 @@ const ROWS = new Map(
 const USAGE = `Usage: npm run bench -- count [options]
 
   --rows A,B          ${[...ROWS.keys()].join(' ')}
+                      (default: all but Consul's)
   --main PATH         another build's apps/lockstep/dist/main.js
+  --against PATH      also count this build, and fail if --main exceeds --ratio-max in a row
+  --ratio-max N       of the instructions, and of the allocated bytes (1.03)
   --scale N           multiplies the number of cycles (1)
   --node "WORDS"      run the members with this command, such as a profiler, and count only bytes
   --port N            the first of 30 ports (26000)
@@ -47,11 +53,45 @@ const USAGE = `Usage: npm run bench -- count [options]
 const cell = (value: number | undefined): string =>
   value === undefined ? '' : Math.round(value).toLocaleString('en-US');
 
+/** Each is for one cycle. */
+interface Figures {
+  readonly instructions: number | undefined;
+  readonly compiler: number | undefined;
+  readonly bytes: number;
+  readonly virtualMs: number;
+}
+
+/** With a `command` for the members, only bytes are counted. */
+async function count(row: Row, main: string, port: number, command: string): Promise<Figures> {
+  const directory = mkdtempSync(join(SCRATCH, 'lockstep-count-'));
+  try {
+    const start = command === '' ? [...cachegrind(directory), process.execPath] : wordsOf(command);
+    const node = [...start, ...PREDICTABLE];
+    const { cycles, steps, allocatedBytes } = await runRow(row, { main, directory, port, node });
+    const seen = command === '' ? instructionsIn(directory) : undefined;
+    return {
+      instructions: seen && (seen.all - seen.compiler) / cycles,
+      compiler: seen && seen.compiler / cycles,
+      bytes: allocatedBytes / cycles,
+      virtualMs: (steps * row.stepMs) / cycles,
+    };
+  } finally {
+    rmSync(directory, { recursive: true, force: true, maxRetries: 5 });
+  }
+}
+
+function print(name: string, { instructions, compiler, bytes, virtualMs }: Figures): void {
+  const cells = [instructions, compiler, bytes, 1000 / virtualMs].map(cell);
+  console.log(`| ${name} | ${cells.join(' | ')} |`);
+}
+
 async function main(): Promise<void> {
   const { values } = parseArgs({
     options: {
-      rows: text([...ROWS.keys()].join()),
+      rows: text([...ROWS.keys()].filter((name) => !name.startsWith('consul')).join()),
       main: text(join(import.meta.dirname, '../../../../apps/lockstep/dist/main.js')),
+      against: text(''),
+      'ratio-max': text('1.03'),
       scale: text('1'),
       node: text(''),
       port: text('26000'),
@@ -65,37 +105,28 @@ async function main(): Promise<void> {
   const scale = numberOf('scale', values.scale, 0.001, 100);
   const build = existingPath('main', values.main);
   const port = countOf('port', values.port, 1, 65_000);
-  const counts = values.node === '';
-  if (counts && spawnSync('valgrind', ['--version']).status !== 0) {
+  const other = values.against === '' ? undefined : existingPath('against', values.against);
+  const ratioMax = numberOf('ratio-max', values['ratio-max'], 0.01, 100);
+  if (values.node === '' && spawnSync('valgrind', ['--version']).status !== 0) {
     throw new Error('counting needs Valgrind; install it, or count only bytes with --node node');
   }
   printRuntime();
   console.log('| Row | Instructions | Compiler | Allocated bytes | Cycles per virtual second |');
   console.log('| --- | ---: | ---: | ---: | ---: |');
+  const misses: string[] = [];
   for (const name of names) {
     const row = { ...ROWS.get(name)!, cycles: Math.ceil(ROWS.get(name)!.cycles * scale) };
-    const directory = mkdtempSync(join(tmpdir(), 'lockstep-count-'));
-    try {
-      const start = counts ? [...cachegrind(directory), process.execPath] : wordsOf(values.node);
-      const node = [...start, ...PREDICTABLE];
-      const { cycles, steps, allocatedBytes } = await runRow(row, {
-        main: build,
-        directory,
-        port,
-        node,
-      });
-      const seen = counts ? instructionsIn(directory) : undefined;
-      const figures = [
-        seen && (seen.all - seen.compiler) / cycles,
-        seen && seen.compiler / cycles,
-        allocatedBytes / cycles,
-        (1000 * cycles) / (steps * row.stepMs),
-      ];
-      console.log(`| ${name} | ${figures.map(cell).join(' | ')} |`);
-    } finally {
-      rmSync(directory, { recursive: true, force: true, maxRetries: 5 });
-    }
+    const ours = await count(row, build, port, values.node);
+    print(name, ours);
+    if (other === undefined) continue;
+    const theirs = await count(row, other, port, values.node);
+    print(`${name}, against`, theirs);
+    const instructions = ours.instructions && ours.instructions / theirs.instructions!;
+    const bytes = ours.bytes / theirs.bytes;
+    console.log(`| ${name}, ratio | ${instructions?.toFixed(3) ?? ''} | | ${bytes.toFixed(3)} | |`);
+    if (Math.max(instructions ?? 0, bytes) > ratioMax) misses.push(name);
   }
+  if (misses.length > 0) throw new Error(`the ratio exceeds ${ratioMax} in ${misses.join(', ')}`);
 }
 
 try {

@@ -1,5 +1,6 @@
 // The counted process: three members of one bundle. After each iteration of its event loop, it
 // waits until the clients, in the parent process, have read their replies and sent their requests.
+import assert from 'node:assert';
 import { spawnSync } from 'node:child_process';
 import { readFileSync, readSync, write, writeSync } from 'node:fs';
 import { createRequire } from 'node:module';
@@ -10,6 +11,8 @@ import { CONTROL_FD, Order, type Plan, Report } from './control.ts';
 import { advance } from './virtual-node.ts';
 
 const IDLE_STEP_MS = 10;
+/** No flag sets it. */
+const HASH_CHECKS = 'hashCheckEntries: 1e4';
 
 const plan = JSON.parse(process.argv[2]!) as Plan;
 const report = Buffer.of(Report.starting);
@@ -52,7 +55,9 @@ function step(): void {
 
 async function serve(): Promise<void> {
   const main = pathToFileURL(plan.main);
-  const source = readFileSync(new URL('bundle/lockstep.js', main), 'latin1');
+  const built = readFileSync(new URL('bundle/lockstep.js', main), 'latin1');
+  assert(built.includes(HASH_CHECKS), `the bundle lacks '${HASH_CHECKS}'`);
+  const source = built.replace(HASH_CHECKS, `hashCheckEntries: ${plan.hashCheckEntries}`);
   const bundle = { exports: {} as { run(): Promise<void> } };
   runInThisContext(source, 'bundle')(bundle, createRequire(main), createRequire, main.href);
   await Promise.all(

@@ -53,6 +53,10 @@ function flagsOf(setting: Setting, member: number): string[] {
   ];
 }
 
+/** Fewer entries than the counted half has: a client's writes need one each, as does a handover. */
+const hashCheckEntriesOf = ({ cycles, clients, isShared }: Row): number =>
+  Math.min(10_000, Math.ceil((1.5 * cycles) / (isShared ? 2 : clients)));
+
 /** One client stays at the leader. More are spread over the members. */
 async function openLocks(
   row: Row,
@@ -77,7 +81,8 @@ export async function runRow(row: Row, setting: Setting): Promise<Counted> {
   const entryPoints = [join(import.meta.dirname, 'members.ts')];
   buildSync({ entryPoints, outfile, bundle: true, platform: 'node' });
   const members = MEMBERS.map((member) => flagsOf(setting, member));
-  const plan: Plan = { main: setting.main, members, stepMs: row.stepMs };
+  const hashCheckEntries = hashCheckEntriesOf(row);
+  const plan: Plan = { main: setting.main, members, stepMs: row.stepMs, hashCheckEntries };
   const child = spawn(setting.node[0]!, [...setting.node.slice(1), outfile, JSON.stringify(plan)], {
     cwd: setting.directory,
     env: { PATH: process.env.PATH, UV_THREADPOOL_SIZE: '1', UV_USE_IO_URING: '0' },
@@ -94,6 +99,14 @@ export async function runRow(row: Row, setting: Setting): Promise<Counted> {
   let first: typeof now | undefined;
   let last: typeof now | undefined;
   let sinceCycle = 0;
+  let observer: GrpcClient | undefined;
+  /** How many hash checks were due when the count began, and just before it ended. */
+  const checks: number[] = [];
+  let isEnding = false;
+  const noteChecks = (): void =>
+    void observer!
+      .call(etcdApi.MAINTENANCE.status, {})
+      .then(({ raftIndex }) => checks.push(Math.floor(raftIndex / hashCheckEntries)), fail);
 
   const cycle = async (lock: Lock): Promise<void> => {
     while (last === undefined) {
@@ -106,9 +119,14 @@ export async function runRow(row: Row, setting: Setting): Promise<Counted> {
   const nextOrder = (): number => {
     if (first === undefined && now.cycles >= row.cycles) {
       first = { ...now };
+      noteChecks();
       return Order.begin;
     }
-    if (first !== undefined && now.cycles >= first.cycles + row.cycles) {
+    if (first !== undefined && !isEnding && now.cycles >= first.cycles + row.cycles) {
+      isEnding = true;
+      noteChecks();
+    }
+    if (checks.length === 2) {
       last = { ...now };
       return Order.end;
     }
@@ -118,6 +136,7 @@ export async function runRow(row: Row, setting: Setting): Promise<Counted> {
   control.on('error', fail).on('data', ([report]: Buffer) => {
     if (++sinceCycle > STEPS_WITHOUT_CYCLE_MAX) fail(new Error('the clients make no progress'));
     if (report === Report.serving && ++now.steps === SETTLE_STEPS) {
+      observer = new GrpcClient(open(0, 'etcd'));
       openLocks(row, open)
         .then((locks) => Promise.all(locks.map(cycle)))
         .catch(fail);
@@ -132,6 +151,7 @@ export async function runRow(row: Row, setting: Setting): Promise<Counted> {
     const [output] = await Promise.all([text(child.stdout!), once(child, 'close')]);
     const allocatedBytes = Number(/^allocated (\d+)$/m.exec(output)?.[1]);
     assert(first && last && allocatedBytes > 0, `the members ended early\n${output}`);
+    assert(checks[1]! > checks[0]!, 'the count spans no hash check; raise --scale');
     return { cycles: last.cycles - first.cycles, steps: last.steps - first.steps, allocatedBytes };
   } finally {
     child.on('error', () => {}).kill('SIGKILL');

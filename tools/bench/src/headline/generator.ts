@@ -33,13 +33,14 @@ export async function startGenerator(
 ): Promise<Generator> {
   const protocol = PROTOCOL_OF[load.workload];
   const ports = await side.ports(protocol);
-  const used = {
-    leader: ports.slice(0, 1),
-    follower: ports.slice(-1),
-    followers: ports.slice(1),
-    spread: ports,
-  };
-  const addresses = used[load.members].map((port) => `127.0.0.1:${port}`);
+  const spread = ports.map((port) => `127.0.0.1:${port}`);
+  const addresses = {
+    leader: spread.slice(0, 1),
+    follower: spread.slice(-1),
+    followers: spread.slice(1),
+    spread,
+    all: [spread.join()],
+  }[load.members];
   const args = [load.workload, String(load.clients), String(load.valueBytes), ...addresses];
   const env = { ...process.env, BENCH_SECRET: side.secret ?? '', BENCH_CA: side.ca ?? '' };
   const [program, ...first] = load.workload.startsWith('node-') ? NODE_CLIENTS : [PROGRAM];

@@ -1,6 +1,7 @@
 export type Protocol = 'etcd' | 'zookeeper' | 'redis' | 'consul';
 export type Baseline = Protocol | 'floor' | 'same-cluster';
-export type Members = 'leader' | 'follower' | 'followers' | 'spread';
+/** `spread`: each client has one of the members. `all`: each has the addresses of all. */
+export type Members = 'leader' | 'follower' | 'followers' | 'spread' | 'all';
 export type NetworkName = 'loopback' | 'zones' | 'tls';
 
 /** The workloads of the Go program in clients/, and those of node-clients.js. */
@@ -120,6 +121,10 @@ export const ROWS: readonly Row[] = [
   over('zones', contended('zookeeper-lock', 'ZooKeeper lock', 'zookeeper-lock')),
   single('etcd-lock', 'etcd Mutex', 'etcd-mutex', 'leader'),
   single('etcd-lock', 'etcd Mutex', 'etcd-mutex', 'follower'),
+  {
+    ...single('etcd-lock', 'etcd Mutex', 'etcd-mutex', 'all'),
+    title: 'etcd Mutex, 1 client with all addresses',
+  },
   many('etcd-lock', 'etcd Mutex', 'etcd-own-mutex', 100),
   contended('etcd-lock', 'etcd Mutex', 'etcd-mutex'),
   acquire('etcd-mutex', 'etcd Mutex'),
