@@ -31,7 +31,7 @@ it('a release does not give way to its own grant because an older request shares
   queue.proposed(queue.next(3000), 1);
   const payload = { keyspace: { id: 1 }, key: 'k', names: ['me'], effect: 'put', areHolds: true };
   const events = [{ kind: 'adapter', protocol: 'late-mark', payload }];
-  changes.record(state, { origin: 2, sequence: 1, events }, 3000);
+  changes.record(state, { origin: 2, sequence: 1, events }, { nowMs: 3000 });
   state.appliedIndex = 1;
 
   push(2, 100, 0);
@@ -93,7 +93,7 @@ it.each([
   queue.proposed(queue.next(3000), 1);
   const payload = { keyspace: { id: 1 }, key: 'k', names: ['me'], areHolds: true };
   const events = [{ kind: 'adapter', protocol: 'late-mark', payload }];
-  changes.record(state, { origin: 2, sequence: 1, events }, 3000);
+  changes.record(state, { origin: 2, sequence: 1, events }, { nowMs: 3000 });
   state.appliedIndex = 1;
 
   const doubted = new Map();
@@ -116,7 +116,7 @@ it.each([
     const { changes, state, queue } = setUp(() => 9000);
     const payload = { keyspace: { id: 1 }, key: 'k', names: ['me'], areHolds: true, isNew };
     const events = [{ kind: 'adapter', protocol: 'late-mark', payload }];
-    changes.record(state, { origin: 2, sequence: 1, events }, 5000);
+    changes.record(state, { origin: 2, sequence: 1, events }, { nowMs: 5000 });
     const run = { origin: 2, incarnation: 1, first: 2, commands: [Uint8Array.of(1)] };
     queue.push(run, { earliestMs: 2000, latestMs: 2000, index: 0 }, 5100);
     const doubted = new Map([[2, { pipeline: 0, state: callerState, orderedBelow }]]);
@@ -144,13 +144,14 @@ it.each([
 
 function overwriteFrom(origin) {
   const events = [{ kind: 'adapter', protocol: 'late-overwrites', payload: [1] }];
-  return (changes) => changes.record({ appliedIndex: 4 }, { origin, sequence: 1, events }, 3000);
+  return (changes) =>
+    changes.record({ appliedIndex: 4 }, { origin, sequence: 1, events }, { nowMs: 3000 });
 }
 
 function overwriteMany(changes) {
   const payload = Array.from({ length: 20_000 }, (_, at) => at);
   const events = [{ kind: 'adapter', protocol: 'late-overwrites', payload }];
-  changes.record({ appliedIndex: 4 }, { origin: 3, sequence: 1, events }, 3000);
+  changes.record({ appliedIndex: 4 }, { origin: 3, sequence: 1, events }, { nowMs: 3000 });
 }
 
 it("a command is ordered after earlier requests, but not after another connection's later one", () => {

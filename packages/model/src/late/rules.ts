@@ -17,7 +17,7 @@
 // So there are three steps. The request's member, its *origin*, finds the `callerState`. The leader
 // may wait for a report of that state, and lists the newer changes. Apply looks up the command's
 // effects in `VERDICTS`. In the replica, caller-reports.ts does the first step, and
-// recent-changes.ts says which changes are newer. docs/internals/late-requests.md has the rest.
+// unlisted-changes.ts says which changes are newer. docs/internals/late-requests.md has the rest.
 import { EXIT_MS, LATE_MS } from './time-limits.ts';
 
 export type CallerState =

@@ -43,7 +43,7 @@ export class AdapterSink implements ApplySink {
   }
 
   transaction(transaction: AppliedTransaction): void {
-    this.#host.changes.record(this.#host.machine, transaction, this.#host.nowMs);
+    this.#host.changes.record(this.#host.machine, transaction, this.#host);
     this.#host.subscribers.transaction(transaction);
     for (const event of transaction.events) {
       if (event.kind !== 'lease-ended' || event.lease.kind !== LeaseKind.Member) continue;

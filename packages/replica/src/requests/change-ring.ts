@@ -3,6 +3,9 @@ import type { Incarnation, Index, MemberId, Sequence } from '@lockstep/model';
 const CHANGES_MAX = 131_072;
 const FIELDS = 8;
 
+/** In place of the arrival of a change that another leader has proposed. */
+export const UNDATED = Number.NEGATIVE_INFINITY;
+
 /** Where a transaction is in the log. */
 export interface Place {
   origin: MemberId;

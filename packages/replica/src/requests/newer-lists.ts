@@ -11,7 +11,8 @@ import {
 } from '@lockstep/model';
 import type { StateMachine } from '@lockstep/state-machine';
 import { LATE_REQUESTS_OPTION } from '@lockstep/state-machine';
-import type { DatedRun, RecentChanges } from './recent-changes.ts';
+import type { RecentChanges } from './recent-changes.ts';
+import type { DatedRun } from './unlisted-changes.ts';
 
 type Cluster = Pick<StateMachine, 'revision' | 'featureLevel' | 'option'>;
 

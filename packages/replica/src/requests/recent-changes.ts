@@ -1,32 +1,14 @@
-import type { Incarnation, Index, MemberId, Run, Sequence } from '@lockstep/model';
-import {
-  type Arrival,
-  CLOCK_DRIFT,
-  CLOCK_MARGIN_MS,
-  DRIFT_FREE_MS,
-  hasDeparted,
-  Queue,
-  undoes,
-} from '@lockstep/model';
+import type { Index, MemberId, Sequence } from '@lockstep/model';
+import { CLOCK_MARGIN_MS, hasDeparted, Queue, undoes } from '@lockstep/model';
 import type { AppliedTransaction, StateEvent, StateView } from '@lockstep/state-machine';
 import { type Protector, protect } from '@lockstep/state-machine';
-import { type Change, ChangeRing, type Place } from './change-ring.ts';
-import type { Doubt } from './departures.ts';
-
-/** Only the leader that proposed a change knows when its request arrived. */
-const UNDATED = Number.NEGATIVE_INFINITY;
+import { ChangeRing, type Place, UNDATED } from './change-ring.ts';
+import { type DatedRun, loggedAfterArrival, UnlistedChanges } from './unlisted-changes.ts';
 
 /** If an overwrite is forgotten, the command that gives way to it leaves a hole. */
 const OVERWRITES_MAX = 16_384;
 
 const isWaiterEvent = ({ kind }: StateEvent): boolean => kind === 'waiter';
-
-/** The times are on this member's clock. */
-export interface DatedRun extends Arrival, Doubt {
-  readonly run: Run;
-  /** `earliestMs` as the origin has sent it, on its own clock. */
-  readonly originMs: number;
-}
 
 /** What the last entries have changed. Every member keeps this, because it may lead next. */
 export class RecentChanges implements Protector {
@@ -69,11 +51,15 @@ export class RecentChanges implements Protector {
     return appended.first?.ms;
   }
 
-  record(state: StateView, transaction: AppliedTransaction, nowMs: number): void {
+  record(
+    state: StateView,
+    transaction: AppliedTransaction,
+    clock: { readonly nowMs: number },
+  ): void {
     const place = this.#place;
     place.origin = transaction.origin;
     place.index = state.appliedIndex + 1;
-    place.ms = this.#appendedMs(place.index) ?? nowMs;
+    place.ms = this.#appendedMs(place.index) ?? clock.nowMs;
     const dated = this.#runOf(place.index, transaction);
     place.arrivedMs = dated?.earliestMs ?? UNDATED;
     place.originMs = dated?.originMs ?? UNDATED;
@@ -131,13 +117,8 @@ export class RecentChanges implements Protector {
 
   /**
    * The changes that are newer than each of an origin's runs. The first `count` keys concern a run,
-   * or `all` possible ones if this member does not remember that far back.
-   *
-   * Another origin's change is newer if it reached the log after the run arrived. The origin's own
-   * changes are mostly a pipeline's earlier commands, so they are newer only if their requests
-   * arrived later. Arrivals do not show that after a fault, or to a new leader. An own hold is then
-   * newer if it reached the log after the run was read, unless it is only a renewal that the origin
-   * reports as an earlier request. So a holder's release does not give way to its own renewal.
+   * or `all` possible ones if this member does not remember that far back. Each run inherits the
+   * keys of the runs before it, so they are taken in the order of `byFewestNewer`.
    */
   since(
     origin: MemberId,
@@ -147,59 +128,30 @@ export class RecentChanges implements Protector {
   ): { keys: number[]; counts: Map<DatedRun, number | 'all'> } {
     const needsValues = ({ state }: DatedRun): boolean =>
       isStrict || undoes(state, 'replacesValue');
+    const needsOverwrites = ({ state }: DatedRun): boolean => hasDeparted(state) && !isStrict;
     const oldest = runs.reduce((index, run) => Math.min(index, run.index), Infinity);
     const incarnation = runs.reduce((newest, { run }) => Math.max(newest, run.incarnation), 0);
-    const holds = this.#holds.after(oldest);
-    const values = runs.some(needsValues) ? this.#values.after(oldest) : [];
-    const [otherHolds, ownHolds] = byOrigin(holds, origin, incarnation);
-    const [otherValues, ownValues] = byOrigin(values, origin, incarnation);
-    const overwrites =
-      runs.some(({ state }) => hasDeparted(state)) && !isStrict
-        ? this.#overwrites.after(oldest)
-        : [];
-    const [otherOverwrites, ownOverwrites] = byOrigin(overwrites, origin, incarnation);
-    const ownInLogOrder = holds.filter((change) => change.origin === origin);
-    const own = byRenewal(ownInLogOrder);
-    const undated = byRenewal(ownInLogOrder.filter(({ arrivedMs }) => arrivedMs === UNDATED));
     const keys = new Set<number>();
+    const unlisted = (ring: ChangeRing, isNeeded: boolean): UnlistedChanges =>
+      new UnlistedChanges(isNeeded ? ring.after(oldest) : [], origin, incarnation, nowMs, keys);
+    const holds = unlisted(this.#holds, true);
+    const values = unlisted(this.#values, runs.some(needsValues));
+    const overwrites = unlisted(this.#overwrites, runs.some(needsOverwrites));
     const counts = new Map<DatedRun, number | 'all'>();
-    /** Moves the newest changes to `keys`. Each run inherits the keys of the runs before it. */
-    const list = (changes: Change[], isNewer: (change: Change) => boolean): void => {
-      while (changes.length > 0 && isNewer(changes.at(-1)!)) keys.add(changes.pop()!.hash);
-    };
     for (const run of runs.toSorted(byFewestNewer)) {
-      const { state, orderedBelow = 0 } = run;
+      holds.listOthers(run, 0);
+      if (run.state === 'departed-in-fault') holds.listOwnSinceRead(run);
+      if (needsValues(run)) values.listOthers(run, CLOCK_MARGIN_MS);
+      if (run.state !== 'waiting') {
+        holds.listOwnByArrival(run);
+        holds.listUndatedSinceRead(run);
+      }
+      if (hasDeparted(run.state)) {
+        values.listOwnByArrival(run);
+        overwrites.listOthers(run, CLOCK_MARGIN_MS);
+        overwrites.listOwnByArrival(run);
+      }
       const isAfter = loggedAfterArrival(run, nowMs);
-      const listSinceRead = ({ grants, renewals }: Holds, marginMs: number): void => {
-        const isNewer = (change: Change): boolean =>
-          isAfter(change) && change.ms > run.latestMs + marginMs;
-        list(grants, isNewer);
-        list(renewals, (change) => isNewer(change) && change.renewal >= orderedBelow);
-      };
-      const listLater = ({ current, former }: Own): void => {
-        const isLater = ({ originMs }: Change): boolean =>
-          originMs > run.originMs + CLOCK_MARGIN_MS;
-        list(current, isLater);
-        const lastEarlier = former.findLastIndex(
-          ({ arrivedMs }) => arrivedMs <= run.earliestMs + CLOCK_MARGIN_MS,
-        );
-        for (const change of former.splice(lastEarlier + 1)) {
-          if (isLater(change)) keys.add(change.hash);
-          else former.push(change);
-        }
-      };
-      list(otherHolds, isAfter);
-      if (state === 'departed-in-fault') listSinceRead(own, 0);
-      if (needsValues(run)) list(otherValues, (change) => isAfter(change, CLOCK_MARGIN_MS));
-      if (state !== 'waiting') {
-        listLater(ownHolds);
-        listSinceRead(undated, CLOCK_MARGIN_MS);
-      }
-      if (hasDeparted(state)) {
-        listLater(ownValues);
-        list(otherOverwrites, (change) => isAfter(change, CLOCK_MARGIN_MS));
-        listLater(ownOverwrites);
-      }
       const isUnknown =
         isAfter(this.#holds.forgotten) || (needsValues(run) && isAfter(this.#values.forgotten));
       counts.set(run, isUnknown ? 'all' : keys.size);
@@ -208,48 +160,8 @@ export class RecentChanges implements Protector {
   }
 }
 
-type Holds = Record<'grants' | 'renewals', Change[]>;
-
-const byRenewal = (holds: readonly Change[]): Holds => ({
-  grants: holds.filter(({ renewal }) => renewal === 0),
-  renewals: holds.filter(({ renewal }) => renewal !== 0),
-});
-
 const byFewestNewer = (a: DatedRun, b: DatedRun): number =>
   Number(hasDeparted(a.state)) - Number(hasDeparted(b.state)) ||
   b.run.incarnation - a.run.incarnation ||
   b.originMs - a.originMs ||
   b.latestMs - a.latestMs;
-
-/** The arrival was measured on another clock, so this errs towards an earlier one by its drift. */
-function loggedAfterArrival(
-  { earliestMs, index }: Arrival,
-  nowMs: number,
-): (change: Pick<Change, 'index' | 'ms'>, marginMs?: number) => boolean {
-  const sinceMs = earliestMs - CLOCK_DRIFT * Math.max(0, nowMs - earliestMs - DRIFT_FREE_MS);
-  return (change, marginMs = 0) => change.index > index && change.ms > sinceMs - marginMs;
-}
-
-/**
- * An origin's own changes, in the order of their arrival.
- *
- * Its own clock gives that order in its `current` incarnation. On this member's clock, a request
- * that waited in a freeze of 5 s can seem 1 s older than it is, and so older than a renewal just
- * before it. A `former` incarnation may have ended in such a freeze, or in a restart that has reset
- * the origin's clock. So its changes are later than a request only if both clocks say so.
- */
-type Own = Record<'current' | 'former', Change[]>;
-
-/** The others' changes in the order of the log, and that origin's. */
-function byOrigin(
-  changes: readonly Change[],
-  origin: MemberId,
-  incarnation: Incarnation,
-): [Change[], Own] {
-  const own = changes.filter((change) => change.origin === origin && change.arrivedMs !== UNDATED);
-  const current = own.filter((change) => change.incarnation === incarnation);
-  const former = own.filter((change) => change.incarnation !== incarnation);
-  current.sort((a, b) => a.originMs - b.originMs);
-  former.sort((a, b) => a.arrivedMs - b.arrivedMs);
-  return [changes.filter((change) => change.origin !== origin), { current, former }];
-}

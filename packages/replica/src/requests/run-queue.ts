@@ -15,6 +15,7 @@ import {
   NONE,
   probe,
   type Run,
+  type Sequence,
   undoes,
   withItem,
 } from '@lockstep/model';
@@ -22,7 +23,8 @@ import type { StateMachine } from '@lockstep/state-machine';
 import { BROKEN, type Departures, isSameDoubt, NO_DOUBT, NO_PIPELINE } from './departures.ts';
 import { listNewer, ruleOf } from './newer-lists.ts';
 import { NEVER_LATE } from './pending-commands.ts';
-import type { DatedRun, RecentChanges } from './recent-changes.ts';
+import type { RecentChanges } from './recent-changes.ts';
+import type { DatedRun } from './unlisted-changes.ts';
 
 /** What the leader does with a queued run while it fills an entry. */
 type Step =
@@ -65,13 +67,28 @@ class Draft {
   runs: readonly Queued[] = NONE;
   judged: Set<Queued> | undefined;
   /** No run in the log or in this entry was received after this. */
-  frontierMs: number;
+  #frontierMs: number;
+  #delayed: readonly MemberId[] = NONE;
   #hasSeveralOrigins = false;
   #bytes = 0;
   #commands = 0;
 
   constructor(frontierMs: number) {
-    this.frontierMs = frontierMs;
+    this.#frontierMs = frontierMs;
+  }
+
+  /** Its caller may have timed out and repeated it, so the repeat may already be in the log. */
+  isLate({ receivedMs, earliestMs }: Queued): boolean {
+    return Math.max(this.#frontierMs, receivedMs) - earliestMs > LATE_MS;
+  }
+
+  /** An origin's runs keep their order, so its later ones wait too. */
+  delay(queued: Queued): void {
+    if (!this.delays(queued)) this.#delayed = withItem(this.#delayed, queued.run.origin);
+  }
+
+  delays({ run }: Queued): boolean {
+    return this.#delayed.includes(run.origin);
   }
 
   hasOtherOriginThan(origin: MemberId): boolean {
@@ -81,14 +98,14 @@ class Draft {
   /** False if the entry is full. Its first run always fits. */
   addIfFits(queued: Queued, isJudged: boolean): boolean {
     const { commands, origin } = queued.run;
-    for (const command of commands) this.#bytes += command.length + 8;
+    for (let at = 0; at < commands.length; at++) this.#bytes += commands[at]!.length + 8;
     this.#commands += commands.length;
     const isFull = this.#bytes > LIMITS.entryBytesMax || this.#commands > LIMITS.entryCommandsMax;
     if (isFull && this.runs.length > 0) return false;
     if (isJudged) this.judged = (this.judged ?? new Set<Queued>()).add(queued);
     this.#hasSeveralOrigins = this.hasOtherOriginThan(origin);
     this.runs = withItem(this.runs, queued);
-    this.frontierMs = Math.max(this.frontierMs, queued.receivedMs);
+    this.#frontierMs = Math.max(this.#frontierMs, queued.receivedMs);
     return true;
   }
 }
@@ -198,25 +215,16 @@ export class RunQueue {
   next(nowMs: number): Batch | undefined {
     if (this.#queue.length === 0) return undefined;
     const draft = new Draft(this.#frontierMs);
-    let delayed: readonly MemberId[] = NONE;
     for (const queued of this.#queue) {
-      const { origin } = queued.run;
-      // Its caller may have timed out and repeated it, so the repeat may already be in the log.
-      const isLate = Math.max(draft.frontierMs, queued.receivedMs) - queued.earliestMs > LATE_MS;
-      let step: Step = 'propose';
-      if (awaitsReport(queued.state, isLate)) {
-        this.#postponeIfOriginIsSilent(queued, nowMs);
-        step = this.#waitForReport(queued, nowMs);
+      const isLate = draft.isLate(queued);
+      const step = this.#stepFor(queued, isLate, draft, nowMs);
+      if (step === 'delay all') break;
+      if (step === 'delay origin') draft.delay(queued);
+      else if (step === 'discard') this.#discard(queued);
+      else {
+        if (queued.followsSkip) this.#emptyIfSkipIsForgotten(queued, nowMs);
+        if (!draft.addIfFits(queued, this.#isJudged(queued, isLate))) break;
       }
-      if (step === 'discard') this.#queue = this.#queue.filter((other) => other !== queued);
-      if (step === 'discard' || delayed.includes(origin)) continue;
-      const isJudged = this.#isJudged(queued, isLate);
-      if (step === 'propose' && (isJudged || queued.state !== 'waiting'))
-        step = this.#waitForApply(queued, draft);
-      else if (step === 'propose' && isLate) step = this.#waitForClose(queued, draft, nowMs);
-      if (step === 'propose' && queued.followsSkip) this.#emptyIfSkipIsForgotten(queued, nowMs);
-      if (step === 'delay origin') delayed = withItem(delayed, origin);
-      else if (step === 'delay all' || !draft.addIfFits(queued, isJudged)) break;
     }
     const { runs, judged } = draft;
     if (runs.length === 0) return undefined;
@@ -225,6 +233,26 @@ export class RunQueue {
       runs,
       newer: judged && listNewer(options.changes, options.state(), runs, judged, nowMs),
     };
+  }
+
+  /**
+   * A young run of waiting callers is proposed at once. Any other needs its origin's report. Then
+   * the leader must know what is newer or, if its callers seem to wait, that none has just closed.
+   */
+  #stepFor(queued: Queued, isLate: boolean, draft: Draft, nowMs: number): Step {
+    const { state } = queued;
+    if (!awaitsReport(state, isLate)) return draft.delays(queued) ? 'delay origin' : 'propose';
+    if (this.#isObsolete(queued)) return 'discard';
+    this.#postponeIfOriginIsSilent(queued, nowMs);
+    if (draft.delays(queued) || !this.#isReported(queued, nowMs)) return 'delay origin';
+    const seemsToWait = state === 'waiting' && !this.#isJudged(queued, isLate);
+    return seemsToWait
+      ? this.#waitForClose(queued, draft, nowMs)
+      : this.#waitForApply(queued, draft);
+  }
+
+  #discard(queued: Queued): void {
+    this.#queue = this.#queue.filter((other) => other !== queued);
   }
 
   /** Whether apply compares the run's commands with newer changes. */
@@ -254,16 +282,22 @@ export class RunQueue {
       queued.dueMs = nowMs + Math.min(FRESH_MS, nowMs - queued.receivedMs);
   }
 
-  /** The origin must have said who still waits, and what became of their earlier commands. */
-  #waitForReport(queued: Queued, nowMs: number): Step {
-    const { run, link, pipeline, dueMs } = queued;
-    const applied = this.#options.state().lastSequence(run.origin, run.incarnation);
+  #isObsolete({ run, link }: Queued): boolean {
     const isDisconnected = this.#options.stampedMs(run.origin, link) === undefined;
-    if (isDisconnected || run.first + run.commands.length <= applied + 1) return 'discard';
-    if (this.#isOriginSilent(queued, nowMs) || nowMs < dueMs) return 'delay origin';
+    return isDisconnected || run.first + run.commands.length <= this.#lastApplied(run) + 1;
+  }
+
+  /** Whether the origin has said who still waits, and what became of their earlier commands. */
+  #isReported(queued: Queued, nowMs: number): boolean {
+    const { run, pipeline, dueMs } = queued;
+    if (this.#isOriginSilent(queued, nowMs) || nowMs < dueMs) return false;
     // The report is older than the outcome of the pipeline's first command.
-    const mayFollowHole = pipeline !== NO_PIPELINE && pipeline <= applied;
-    return mayFollowHole ? 'delay origin' : 'propose';
+    const mayFollowHole = pipeline !== NO_PIPELINE && pipeline <= this.#lastApplied(run);
+    return !mayFollowHole;
+  }
+
+  #lastApplied({ origin, incarnation }: Run): Sequence {
+    return this.#options.state().lastSequence(origin, incarnation);
   }
 
   /** The leader must have applied all earlier entries before it can list what is newer. */

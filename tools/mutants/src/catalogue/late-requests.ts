@@ -94,7 +94,7 @@ export const LATE_REQUESTS: readonly Mutant[] = [
     edits: [
       {
         file: `${REPLICA}/requests/recent-changes.ts`,
-        find: 'list(otherHolds, isAfter);',
+        find: 'holds.listOthers(run, 0);',
         replace: '',
       },
     ],
@@ -519,7 +519,7 @@ export const LATE_REQUESTS: readonly Mutant[] = [
     edits: [
       {
         file: `${REPLICA}/requests/run-queue.ts`,
-        find: 'pipeline !== NO_PIPELINE && pipeline <= applied',
+        find: 'pipeline !== NO_PIPELINE && pipeline <= this.#lastApplied(run)',
         replace: 'false',
       },
     ],
@@ -557,7 +557,7 @@ export const LATE_REQUESTS: readonly Mutant[] = [
     killedBy: ['NoRivalNoHarm'],
     edits: [
       {
-        file: `${REPLICA}/requests/recent-changes.ts`,
+        file: `${REPLICA}/requests/unlisted-changes.ts`,
         find: 'change.renewal >= orderedBelow',
         replace: 'true',
       },

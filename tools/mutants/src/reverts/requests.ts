@@ -154,9 +154,10 @@ export const REQUESTS: readonly Revert[] = [
     failure: /^SentIsApplied:/,
     edits: [
       {
-        file: `${REPLICA}/requests/recent-changes.ts`,
-        find: 'listSinceRead(undated, CLOCK_MARGIN_MS);',
-        replace: 'list(undated.grants, isAfter); list(undated.renewals, isAfter);',
+        file: `${REPLICA}/requests/unlisted-changes.ts`,
+        find: 'this.#listSinceRead(this.#undated, run, CLOCK_MARGIN_MS);',
+        replace:
+          'for (const holds of Object.values(this.#undated)) this.#list(holds, loggedAfterArrival(run, this.#nowMs));',
       },
     ],
   },
@@ -171,7 +172,7 @@ export const REQUESTS: readonly Revert[] = [
     edits: [
       {
         file: `${REPLICA}/requests/recent-changes.ts`,
-        find: 'listSinceRead(undated, CLOCK_MARGIN_MS);',
+        find: 'holds.listUndatedSinceRead(run);',
         replace: '',
       },
     ],
@@ -186,7 +187,7 @@ export const REQUESTS: readonly Revert[] = [
     failure: /expected \[ 2 \] to deeply equal \[ \+0 \]/,
     edits: [
       {
-        file: `${REPLICA}/requests/recent-changes.ts`,
+        file: `${REPLICA}/requests/unlisted-changes.ts`,
         find: 'originMs > run.originMs + CLOCK_MARGIN_MS',
         replace: 'originMs > run.earliestMs + CLOCK_MARGIN_MS',
       },
