@@ -15,6 +15,8 @@ export { keyRoutes } from './keys/key-routes.ts';
 export { usageRoute } from './keys/usage.ts';
 export { leaseRoute } from './leases.ts';
 export * from './listener.ts';
+export { lockRows } from './locks/lock-listing.ts';
+export { lockMetrics } from './locks/lock-metrics.ts';
 export { LockMonitor } from './locks/lock-monitor.ts';
 export { lockRoutes } from './locks/lock-routes.ts';
 export { LockStream } from './locks/lock-stream.ts';

@@ -9,14 +9,18 @@ export const KEY_FILE = 'key';
 const NO_DIGEST = 'digest:---------';
 const DEFERRED_MAX = 1024;
 
+interface Grant extends Pick<JournalRecord, 'key' | 'owner' | 'token'> {
+  /** Where its digest belongs. */
+  readonly offset: number;
+}
+
 export class Digests {
   /** Whether the key's file is up to date. */
   isSaved = false;
   #isUsed = false;
   #key = randomBytes(16).toString('hex');
   /** By the low bits of the token. A Map would allocate for each lock. */
-  readonly #deferred = new Array<JournalRecord | undefined>(DEFERRED_MAX).fill(undefined);
-  readonly #offsets = new Int32Array(DEFERRED_MAX);
+  readonly #deferred = new Array<Grant | undefined>(DEFERRED_MAX).fill(undefined);
 
   /** With a new key, `of` no longer matches the older digests. */
   async load(files: JournalFiles): Promise<void> {
@@ -38,7 +42,7 @@ export class Digests {
 
   /** Writes a record that has a `valueUse`. */
   write(cursor: Cursor, record: JournalRecord): void {
-    const { kind, key, token } = record;
+    const { kind, key, owner, token } = record;
     const slot = token & (DEFERRED_MAX - 1);
     const grant = this.#deferred[slot];
     if (record.valueUse === 'lock') {
@@ -49,17 +53,15 @@ export class Digests {
     }
     this.#isUsed = true;
     const isDeferred = kind === Kind.Granted && grant === undefined;
-    cursor.write(record, isDeferred ? NO_DIGEST : this.of(record.owner));
-    if (!isDeferred) return;
-    this.#deferred[slot] = record;
-    this.#offsets[slot] = cursor.ownerOffset;
+    cursor.write(record, isDeferred ? NO_DIGEST : this.of(owner));
+    if (isDeferred) this.#deferred[slot] = { key, owner, token, offset: cursor.ownerOffset };
   }
 
   /** Call it before anything reads the records. */
   settle({ bytes }: Cursor): void {
     if (!this.#isUsed) return;
-    this.#deferred.forEach((grant, slot) => {
-      if (grant) bytes.write(this.of(grant.owner), this.#offsets[slot]!, 'latin1');
+    this.#deferred.forEach((grant) => {
+      if (grant) bytes.write(this.of(grant.owner), grant.offset, 'latin1');
     });
     this.#deferred.fill(undefined);
   }

@@ -32,6 +32,7 @@ export type {
 } from './key-store.ts';
 export * from './locks/inspector.ts';
 export { keyBytes, keyText } from './locks/key-text.ts';
+export { rememberedTexts } from './locks/lease-texts.ts';
 export type * from './locks/lock-journal.ts';
 export * from './locks/lock-queues.ts';
 export { inspectedLocks, lockRowOf } from './locks/lock-rows.ts';

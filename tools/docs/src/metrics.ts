@@ -4,6 +4,7 @@ import {
   clusterMetrics,
   Instruments,
   LockMonitor,
+  lockMetrics,
   Metrics,
   protocolMetrics,
   tenantMetrics,
@@ -55,7 +56,7 @@ async function scrapeAdminPort(replica: Replica): Promise<string> {
   metrics.include([
     ...protocolMetrics(replica, []),
     ...clusterMetrics(monitor, '.'),
-    ...new LockMonitor(replica, []).metrics(),
+    ...lockMetrics(new LockMonitor(replica, [])),
   ]);
   return metrics.text().finally(() => monitor.close());
 }

@@ -10,7 +10,9 @@ import {
   LockStream,
   LongHolds,
   leaseRoute,
+  lockMetrics,
   lockRoutes,
+  lockRows,
   type MeasuredProtocol,
   startAdmin,
   tenantFindingsRoute,
@@ -103,7 +105,7 @@ export function adminContents(
   const extensions = protocols.map(({ extension }) => extension);
   const { bridges, clients } = member.monitor;
   const monitor = member.history.locks;
-  metrics.include(monitor.metrics());
+  metrics.include(lockMetrics(monitor));
   metrics.includeAboutTenants(tenantMetrics(replica, ADAPTER_PORTS.clock));
   const longHolds = new LongHolds(monitor, (protocol) =>
     served.find(({ adapter }) => adapter.name === protocol)?.open?.awaitedLocks?.(),
@@ -115,8 +117,8 @@ export function adminContents(
   const waits = clients && new WaitMonitor(monitor, clients.unqueued);
   member.monitor.addCheck(() => waits?.tick() ?? []);
   return {
-    locks: (clusterMs) => monitor.rows(clusterMs),
-    tenantLocks: (clusterMs, tenant) => monitor.rows(clusterMs, tenant),
+    locks: (clusterMs) => lockRows(monitor, clusterMs),
+    tenantLocks: (clusterMs, tenant) => lockRows(monitor, clusterMs, tenant),
     routes: [
       clusterRoute(member.monitor),
       finalizeRoute(replica),

@@ -2,9 +2,9 @@
 // holders whose connection renews nothing, or has closed. Nothing of it is in the log.
 import type { ByteString, LeaseHandle, Sliced } from '@lockstep/model';
 import type { Client, Clients, Replica } from '@lockstep/replica';
-import type { AppliedTransaction } from '@lockstep/state-machine';
 import { KeyTable } from '@lockstep/state-machine';
 import type { ClientIdentity } from '../api.ts';
+import type { Applying } from '../locks/applying.ts';
 import { AUTHORED_BYTES_MAX } from './identify.ts';
 import { identityOf } from './identity.ts';
 
@@ -28,9 +28,6 @@ export interface Author {
 }
 
 export class Authors {
-  /** Differs for each transaction. */
-  applied = 0;
-  #transaction: AppliedTransaction | undefined;
   readonly #replica: Replica;
   readonly #clients: Clients;
   readonly #authors = new WeakMap<Client, Author>();
@@ -41,15 +38,9 @@ export class Authors {
     this.#clients = clients;
   }
 
-  /** Call it before the inspectors see a transaction, and with undefined after them. */
-  follow(transaction: AppliedTransaction | undefined): void {
-    this.#transaction = transaction;
-    this.applied++;
-  }
-
   /** The client of this member that sent the transaction that is being applied. */
-  current(): Author | undefined {
-    const client = this.#transaction && this.#clients.authorOf(this.#transaction);
+  current({ transaction }: Applying): Author | undefined {
+    const client = transaction && this.#clients.authorOf(transaction);
     return client && (this.#authors.get(client) ?? this.#add(client));
   }
 
@@ -96,14 +87,17 @@ interface Parties {
   list: Party[];
 }
 
+const NOBODY: Party[] = [];
+
 function listOf(parties: Party | Parties | undefined): Party[] {
-  if (parties === undefined) return [];
+  if (parties === undefined) return NOBODY;
   return 'list' in parties ? parties.list : [parties];
 }
 
 /** The authors of one protocol's holders and waiters. `LockSource` reports to it during apply. */
 export class LockAuthors {
   readonly #authors: Authors;
+  readonly #applying: Applying;
   /** Most locks have one party, and an array would more than double its memory. */
   readonly #parties = new KeyTable<Party | Parties>();
   #count = 0;
@@ -111,8 +105,9 @@ export class LockAuthors {
   #leftIn = -1;
   #leftKey: ByteString | undefined;
 
-  constructor(authors: Authors) {
+  constructor(authors: Authors, applying: Applying) {
     this.#authors = authors;
+    this.#applying = applying;
   }
 
   keys(): Iterable<ByteString> {
@@ -125,15 +120,15 @@ export class LockAuthors {
 
   /** A waiter gets its lock in the transaction of the client that left, which is not its author. */
   granted(key: ByteString, owner: ByteString, waitedMs: number | undefined): Author | undefined {
-    const hasLeft = this.#leftIn === this.#authors.applied && (this.#leftKey ?? key) === key;
+    const hasLeft = this.#leftIn === this.#applying.number && (this.#leftKey ?? key) === key;
     if (hasLeft || waitedMs)
       return listOf(this.#parties.get(key)).find((one) => one.owner === owner)?.author;
-    const author = this.#authors.current();
+    const author = this.#authors.current(this.#applying);
     if (author !== undefined) this.queued(key, owner, author);
     return author;
   }
 
-  queued(key: ByteString, owner: ByteString, author = this.#authors.current()): void {
+  queued(key: ByteString, owner: ByteString, author = this.#authors.current(this.#applying)): void {
     if (author === undefined || this.#count >= REMEMBERED_MAX) return;
     if (key.length > AUTHORED_BYTES_MAX || owner.length > AUTHORED_BYTES_MAX) return;
     const parties = this.#parties.get(key);
@@ -149,6 +144,7 @@ export class LockAuthors {
 
   ended(key: ByteString, owner: ByteString): void {
     this.changed(key);
+    if (this.#count === 0) return;
     const parties = listOf(this.#parties.get(key));
     const at = parties.findIndex((party) => party.owner === owner);
     if (at === -1) return;
@@ -159,7 +155,7 @@ export class LockAuthors {
 
   /** A waiter may have left. */
   changed(key: ByteString): void {
-    const { applied } = this.#authors;
+    const applied = this.#applying.number;
     this.#leftKey = this.#leftIn !== applied || this.#leftKey === key ? key : undefined;
     this.#leftIn = applied;
   }

@@ -22,6 +22,7 @@ import {
   rankedBy,
   rankOf,
 } from './candidates.ts';
+import { clearedHash } from './flushes.ts';
 import {
   digestOf,
   FOREVER,
@@ -31,7 +32,7 @@ import {
   isInScope,
   type Question,
 } from './question.ts';
-import { clearedHash, clientOf } from './records.ts';
+import { clientOf } from './records.ts';
 
 export const SEARCH_MS = 4000;
 /**
@@ -205,7 +206,7 @@ class HoldScan {
     if (after === 0 && this.#isUndone(cursor.position)) return true;
     return (
       this.#flushed.size > 0 &&
-      this.#flushed.has(clearedHash(this.#monitor.keyspaceOf(cursor.read())))
+      this.#flushed.has(clearedHash(this.#monitor.places.keyspaceOf(cursor.read())))
     );
   }
 

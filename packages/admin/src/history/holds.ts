@@ -14,21 +14,11 @@ import { undoneUntil } from '@lockstep/state-machine';
 import type { LockMonitor } from '../locks/lock-monitor.ts';
 import { type LockSource, ownerText } from '../locks/lock-source.ts';
 import type { Hold, HoldEnd } from './api.ts';
+import { hasGapBetween, withFlushedEnds } from './flushes.ts';
 import { isAskedHolder, type Question } from './question.ts';
-import {
-  clientOf,
-  END,
-  endingOf,
-  GRANT,
-  hasGapBetween,
-  identifierFor,
-  lockIdOf,
-  partyIdOf,
-  recordIdOf,
-  restricted,
-  withFlushedEnds,
-  withOneOwner,
-} from './records.ts';
+import { lockIdOf, partyIdOf, recordIdOf, withOneOwner } from './record-ids.ts';
+import { clientOf, END, endingOf, GRANT } from './records.ts';
+import { identifierFor, restricted } from './restricted.ts';
 
 /** What is known of one hold. */
 export interface Parts {
@@ -58,7 +48,7 @@ export function* pairRecords(
   const holds: Parts[] = [];
   const renewals = new Map<string, JournalRecord>();
   const open = new Map<string, Parts>();
-  for (const record of withFlushedEnds(sorted, (one) => monitor.keyspaceOf(one), gaps)) {
+  for (const record of withFlushedEnds(sorted, (one) => monitor.places.keyspaceOf(one), gaps)) {
     const id = partyIdOf(record);
     const known = open.get(id);
     const parts = known ?? { party: record };
@@ -88,9 +78,9 @@ export function presentHolders(
 ): JournalRecord[] {
   const { time, revision } = monitor.replica.state;
   if (source.inspector.summary(key, time, true)?.closed) return [];
-  const tenant = monitor.tenantOf(source, key);
+  const tenant = monitor.tenants.tenantOf(source, key);
   const { hasDigests } = monitor.recorder;
-  return monitor
+  return monitor.places
     .parties(source, key, time, 0)[0]
     .map(({ owner, token = 0, identifier = '', valueUse, isRestricted }) => ({
       ...BLANK,

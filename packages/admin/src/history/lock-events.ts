@@ -20,20 +20,12 @@ import { lockReaderOf } from '../locks/lock-reader.ts';
 import { type LockSource, ownerText } from '../locks/lock-source.ts';
 import type { ApiCall } from '../route.ts';
 import { historyStart } from '../tenants/tenant-scope.ts';
+import { addOlder, clearedHash, withFlushedEnds } from './flushes.ts';
 import { reasonText } from './gap-reasons.ts';
 import { presentHolders } from './holds.ts';
-import {
-  addOlder,
-  clearedHash,
-  clientOf,
-  endingOf,
-  GRANT,
-  identifierFor,
-  partyIdOf,
-  recordIdOf,
-  withFlushedEnds,
-  withOneOwner,
-} from './records.ts';
+import { partyIdOf, recordIdOf, withOneOwner } from './record-ids.ts';
+import { clientOf, endingOf, GRANT } from './records.ts';
+import { identifierFor } from './restricted.ts';
 import { durationOf } from './wall-times.ts';
 
 const EVENTS_MAX = 100;
@@ -141,7 +133,7 @@ class EventScan {
 
 /** The records of the name's present owner, and the holds that it found when it was added. */
 function ownedBy(monitor: LockMonitor, source: LockSource, key: ByteString): Filter {
-  const owner = monitor.tenantOf(source, key)?.id ?? 0;
+  const owner = monitor.tenants.tenantOf(source, key)?.id ?? 0;
   const holders = owner === 0 ? [] : source.inspector.holders(key, monitor.replica.state.time);
   const held = new Set(holders.map(({ token }) => token));
   return ({ tenant, token }) => tenant === owner || (tenant === 0 && held.has(token));
@@ -212,7 +204,10 @@ export function adapterJournal(monitor: LockMonitor, source: LockSource): LockJo
   const { journal, replica } = monitor;
   source.recordsBridged = true;
   function scanOf(key: ByteString, limit: number): [EventScan, number] {
-    const [owner, isOwn] = [monitor.tenantOf(source, key)?.id ?? 0, ownedBy(monitor, source, key)];
+    const [owner, isOwn] = [
+      monitor.tenants.tenantOf(source, key)?.id ?? 0,
+      ownedBy(monitor, source, key),
+    ];
     const accepts: Filter = (one) => one.kind !== Kind.Queued && isOwn(one);
     // The oldest events need their grant, for its address.
     return [new EventScan(monitor, source, key, 2 * limit, true, accepts), owner];

@@ -56,7 +56,7 @@ export class LockHistory implements ApiRoute {
     cluster.followEvents(record);
     cluster.addCheck(() => {
       expiries.tick();
-      locks.advance();
+      locks.recorder.advance();
       void journal.tick(cluster.wallMs);
       const { problem } = journal;
       return problem === undefined ? [] : [alarmOf(cluster.nameOf(replica.member), problem)];
@@ -82,7 +82,7 @@ export class LockHistory implements ApiRoute {
     return this.#answers.run(tenant, async () => {
       await locks.loaded();
       if (response.destroyed) return undefined;
-      locks.advance();
+      locks.recorder.advance();
       return sendSliced(
         response,
         await this.#search.answer(question, tenant, isCurrent, this.#cluster.wallMs),

@@ -11,7 +11,7 @@ import { wholeNumber } from '../replica-calls.ts';
 import { type ApiCall, ApiError, passesAcls } from '../route.ts';
 import type { Hold } from './api.ts';
 import type { Candidate } from './candidates.ts';
-import { identifierFor } from './records.ts';
+import { identifierFor } from './restricted.ts';
 
 export const FOREVER = Number.MAX_SAFE_INTEGER;
 const LIMIT_DEFAULT = 100;
@@ -81,8 +81,8 @@ export function questionOf(monitor: LockMonitor, call: ApiCall): Question {
     name === undefined
       ? undefined
       : sources
-          .map((source) => ({ source, key: monitor.keyFor(tenant, source, name) }))
-          .filter(({ source, key }) => monitor.shows(tenant, source, key));
+          .map((source) => ({ source, key: monitor.tenants.keyFor(tenant, source, name) }))
+          .filter(({ source, key }) => monitor.tenants.shows(tenant, source, key));
   const rights = tenant?.rights();
   return {
     locks: locks?.map(({ source, key }) => ({ protocol: source.protocol, key })),
@@ -92,7 +92,7 @@ export function questionOf(monitor: LockMonitor, call: ApiCall): Question {
         : Object.fromEntries(
             sources.map((one) => [
               one.protocol,
-              [prefix, (monitor.homeOf(tenant, one) ?? '') + prefix].map(asListed),
+              [prefix, (monitor.tenants.homeOf(tenant, one) ?? '') + prefix].map(asListed),
             ]),
           ),
     protocol,
@@ -109,7 +109,7 @@ export function questionOf(monitor: LockMonitor, call: ApiCall): Question {
     passesAcls: passesAcls(call),
     tenant: rights && {
       name: rights.name,
-      owners: locks?.map(({ source, key }) => monitor.tenantOf(source, key)?.id ?? 0) ?? [
+      owners: locks?.map(({ source, key }) => monitor.tenants.tenantOf(source, key)?.id ?? 0) ?? [
         rights.id,
       ],
       start: monitor.replica.state.get(TENANTS, rights.name)?.createRevision ?? FOREVER,

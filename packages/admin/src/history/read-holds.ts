@@ -14,8 +14,9 @@ import {
 import type { LockMonitor } from '../locks/lock-monitor.ts';
 import { type Candidate, candidateAt, idOf } from './candidates.ts';
 import { SEARCH_MS } from './find-holds.ts';
+import { addOlder } from './flushes.ts';
 import { digestOf, FOREVER, hashesOf, isAskedLock, isInScope, type Question } from './question.ts';
-import { addOlder, END } from './records.ts';
+import { END } from './records.ts';
 
 /** An owner may rejoin a shared lock, so a candidate may have any number of records. */
 const BYTES_MAX = 1024 * 1024;

@@ -6,7 +6,9 @@ import { lastRenewalOf } from '@lockstep/state-machine';
 import type { Tenant } from '@lockstep/tenants';
 import type { Author } from '../clients/authors.ts';
 import { identityOf } from '../clients/identity.ts';
-import { clearedKey, encodeClient, NO_DETAILS } from './records.ts';
+import type { Applying } from '../locks/applying.ts';
+import { clearedKey } from './flushes.ts';
+import { encodeClient, NO_DETAILS } from './records.ts';
 import { WallTimes } from './wall-times.ts';
 
 /** A connection may change its name or log in again, so its description is checked this often. */
@@ -26,18 +28,24 @@ export class Recorder {
   readonly #journal: Journal;
   readonly #replica: Replica;
   readonly #tenantOf: (source: number, key: ByteString) => Tenant | undefined;
-  #transaction: AppliedTransaction | undefined;
-  #leaseEnd: LeaseEndedEvent | undefined;
-  /** The keys of that lease. Empty if all are named after the lease, as those of locks are. */
-  #leaseKeys: ByteString[] | undefined;
+  readonly #applying: Applying;
+  /** The journal copies each record, so one object serves for all. */
+  readonly #record: { -readonly [Field in keyof JournalRecord]: JournalRecord[Field] } = {
+    ...BLANK,
+  };
+  /** The keys of the lease that ends. Empty if all are named after it, as those of locks are. */
+  #leaseKeys: { readonly transaction: number; readonly keys: ByteString[] } | undefined;
+  #isPaused = false;
 
   constructor(
     journal: Journal,
     replica: Replica,
+    applying: Applying,
     tenantOf: (source: number, key: ByteString) => Tenant | undefined,
   ) {
     this.#journal = journal;
     this.#replica = replica;
+    this.#applying = applying;
     this.#tenantOf = tenantOf;
     this.wallTimes.note(replica.state.time, replica.state.wall);
   }
@@ -48,15 +56,34 @@ export class Recorder {
 
   /** How long the last `ms` of cluster time before this transaction took by the wall clock. */
   wallSpanOf(ms: number): number {
-    return this.wallTimes.spanOf((this.#transaction ?? this.#replica.state).time, ms);
+    return this.wallTimes.spanOf(this.#applying.time, ms);
   }
 
-  /** Call it before the inspectors see a transaction, and with undefined after them. */
-  follow(transaction: AppliedTransaction | undefined, leaseEnd?: LeaseEndedEvent): void {
-    this.#transaction = transaction;
-    this.#leaseEnd = leaseEnd;
-    this.#leaseKeys = undefined;
-    if (transaction !== undefined) this.wallTimes.note(transaction.time, transaction.wall);
+  start(): void {
+    this.#resumeJournal('stopped');
+  }
+
+  /** While inspectors load, they report nothing. */
+  pause(): void {
+    this.#isPaused = true;
+  }
+
+  resume(): void {
+    this.#isPaused = false;
+    if (this.#journal.reached.revision < this.#replica.state.revision)
+      this.#resumeJournal('snapshot');
+  }
+
+  /** Notes that the journal has all changes up to there. */
+  reached({ revision, wall }: Pick<AppliedTransaction, 'revision' | 'wall'>): void {
+    if (!this.#isPaused) this.#journal.advance(revision, wall);
+  }
+
+  /** The same for the present state, whose time also passes without transactions. */
+  advance(): void {
+    const { state } = this.#replica;
+    this.wallTimes.note(state.time, state.wall);
+    this.reached(state);
   }
 
   append(
@@ -71,24 +98,23 @@ export class Recorder {
     valueUse?: JournalRecord['valueUse'],
   ): void {
     const tenant = this.#tenantOf(source.number, key);
-    const record: JournalRecord = {
-      kind,
-      isBridged,
-      tenant: tenant?.id ?? 0,
-      position: this.#position,
-      at: this.#wall,
-      token,
-      ms,
-      protocol: source.protocol,
-      key,
-      owner,
-      valueUse: valueUse && !isBridged && this.hasDigests ? valueUse : undefined,
-      tenantName: tenant?.name ?? '',
-      details,
-    };
+    const record = this.#record;
+    record.kind = kind;
+    record.isBridged = isBridged;
+    record.tenant = tenant?.id ?? 0;
+    record.position = this.#applying.position;
+    record.at = this.#applying.wall;
+    record.token = token;
+    record.ms = ms;
+    record.protocol = source.protocol;
+    record.key = key;
+    record.owner = owner;
+    record.valueUse = valueUse && !isBridged && this.hasDigests ? valueUse : undefined;
+    record.tenantName = tenant?.name ?? '';
+    record.details = details;
     const isNew = this.#journal.append(record);
     if (kind === Kind.Expired && isNew && !isBridged)
-      this.onExpiry?.(record, valueUse === 'unknown');
+      this.onExpiry?.({ ...record }, valueUse === 'unknown');
   }
 
   /** The `details` of a grant. */
@@ -96,7 +122,7 @@ export class Recorder {
     const identifier = storedValue(given);
     if (author === undefined) return identifier || address ? [identifier, address] : NO_DETAILS;
     const { client, closed, described } = author;
-    const at = this.#wall;
+    const at = this.#applying.wall;
     if (
       !described ||
       Math.abs(at - described.at) > DESCRIPTION_MS ||
@@ -128,7 +154,7 @@ export class Recorder {
     { kind: reported, cause = '', by = '', reason = '' }: LockEnding,
     valueUse?: JournalRecord['valueUse'],
   ): void {
-    const leaseEnd = this.#leaseEnd;
+    const { leaseEnd } = this.#applying;
     let kind: Kind = reported === 'released' ? Kind.Released : Kind.Expired;
     let renewedAt = '';
     if (reported === 'forced') kind = Kind.Forced;
@@ -142,7 +168,7 @@ export class Recorder {
   }
 
   cleared(keyspace: number, { cause = '', by = '', reason = '' }: LockEnding): void {
-    const when = { position: this.#position, at: this.#wall };
+    const when = { position: this.#applying.position, at: this.#applying.wall };
     const details = [cause, by, reason];
     this.#journal.append({
       ...BLANK,
@@ -156,23 +182,22 @@ export class Recorder {
   /** Many etcd clients give each hold its own lease, and release its locks by revoking that. */
   #isOwnLease({ lease }: LeaseEndedEvent, key: ByteString): boolean {
     if (lease.kind !== LeaseKind.Etcd) return false;
-    if (this.#leaseKeys === undefined) {
+    const transaction = this.#applying.number;
+    if (this.#leaseKeys?.transaction !== transaction) {
       const keys: ByteString[] = [];
-      for (const event of this.#transaction!.events)
+      for (const event of this.#applying.transaction!.events)
         if (event.kind === 'change' && event.previous?.lease === lease.handle) keys.push(event.key);
       if (keys.length === 1) return true;
       const suffix = `/${lease.id.toString(16)}`;
-      this.#leaseKeys = keys.every((one) => one.endsWith(suffix)) ? [] : keys;
+      const areLocks = keys.every((one) => one.endsWith(suffix));
+      this.#leaseKeys = { transaction, keys: areLocks ? [] : keys.slice(0, OWN_KEYS_MAX + 1) };
     }
-    const keys = this.#leaseKeys;
+    const { keys } = this.#leaseKeys;
     return keys.length <= OWN_KEYS_MAX && keys.every((one) => one.startsWith(`${key}/`));
   }
 
-  get #position(): number {
-    return this.#transaction?.revision || this.#replica.state.revision + 0.5;
-  }
-
-  get #wall(): number {
-    return (this.#transaction ?? this.#replica.state).wall;
+  #resumeJournal(reason: string): void {
+    const { revision, wall: at } = this.#replica.state;
+    this.#journal.resume({ revision, at }, reason);
   }
 }

@@ -24,7 +24,7 @@ import { holdOf, type Parts, pairRecords, presentHolders } from './holds.ts';
 import { Page } from './page.ts';
 import { FOREVER, isAskedHolder, isAskedLock, isInScope, type Question } from './question.ts';
 import { type Read, readHolds, type Wanted } from './read-holds.ts';
-import { lockIdOf, partyIdOf, valueIdOf, withOneOwner } from './records.ts';
+import { lockIdOf, partyIdOf, valueIdOf, withOneOwner } from './record-ids.ts';
 import { mergeTimelines, type Period, readTimeline, type Timeline } from './timeline.ts';
 
 /** Events this close to a hold may explain it. */
@@ -130,15 +130,16 @@ export class HistorySearch {
 
   #withOwnName(tenant: TenantCaller | undefined, hold: Hold): Hold {
     const source = this.#monitor.sourceOf(hold.protocol);
-    const ownName = source && this.#monitor.ownName(tenant, source, hold.name);
+    const ownName = source && this.#monitor.tenants.ownName(tenant, source, hold.name);
     return ownName ? { ...hold, ownName } : hold;
   }
 
   #shows(tenant: TenantCaller | undefined, record: JournalRecord): boolean {
     if (tenant === undefined) return true;
     const source = this.#monitor.sourceOf(record.protocol);
-    if (source === undefined || !this.#monitor.shows(tenant, source, record.key)) return false;
-    return record.tenant === (this.#monitor.tenantOf(source, record.key)?.id ?? 0);
+    if (source === undefined || !this.#monitor.tenants.shows(tenant, source, record.key))
+      return false;
+    return record.tenant === (this.#monitor.tenants.tenantOf(source, record.key)?.id ?? 0);
   }
 
   /** The newest present holders that may match. Their grants may be in no journal. */

@@ -35,6 +35,8 @@ export class WallTimes {
 
   /** The first entry after a stall may have the time of the last one before it. */
   #offsetAt(time: ClusterTimeMs): number {
-    return (this.#steps.findLast(({ from }) => from < time) ?? this.#steps[0])?.offset ?? 0;
+    let at = this.#steps.length - 1;
+    while (at > 0 && this.#steps[at]!.from >= time) at--;
+    return this.#steps[at]?.offset ?? 0;
   }
 }

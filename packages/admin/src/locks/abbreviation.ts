@@ -2,6 +2,7 @@ import type { ByteString } from '@lockstep/model';
 import { abbreviated, commandLine, headOfAbbreviation, named } from '@lockstep/model/names';
 import { inSlices } from '../replica-calls.ts';
 import { type ApiCall, ApiError } from '../route.ts';
+import { findLocks } from './lock-listing.ts';
 import type { LockMonitor } from './lock-monitor.ts';
 import { asListed } from './lock-query.ts';
 import type { LockSource } from './lock-source.ts';
@@ -22,7 +23,7 @@ export async function wholeName(
   if (typedHead === undefined) return name;
   const head = asListed(typedHead);
   const wanted = head + name.slice(typedHead.length);
-  const held = await inSlices(call, monitor.find(head, true, undefined, call.tenant));
+  const held = await inSlices(call, findLocks(monitor, head, true, undefined, call.tenant));
   const names = new Set(held.map((one) => one.name));
   const [whole = name, other] = [...names].filter((one) => abbreviated(one) === wanted);
   if (other === undefined) return whole;

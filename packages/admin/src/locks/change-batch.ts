@@ -38,7 +38,10 @@ export function changeBatch(
     const source = monitor.sources[entry.source]!;
     characters += key.length + entry.owner.length;
     const name = source.nameOf(key);
-    if (!monitor.hasPrefix(tenant, source, name, prefix) || !monitor.shows(tenant, source, key))
+    if (
+      !monitor.tenants.hasPrefix(tenant, source, name, prefix) ||
+      !monitor.tenants.shows(tenant, source, key)
+    )
       continue;
     const event = source.event(entry);
     if (event !== undefined) events.push(event);

@@ -26,6 +26,7 @@ const OWNER_START = 6;
 const OWNER_END = 7;
 /** A key that is read from a page keeps the whole page alive. */
 const PAGE_LENGTH = 2048;
+const PAGE_TEXTS = 64;
 
 /**
  * The newest lock events in a ring, bounded in count and in bytes. Entries are numbered from 0.
@@ -38,7 +39,8 @@ export class ChangeRing {
   readonly #pages: ByteString[] = [];
   readonly #kinds: EntryKind[] = [];
   /** The key and the owner of each entry that has no page yet. */
-  #texts: ByteString[] = [];
+  readonly #texts = new Array<ByteString>(PAGE_TEXTS).fill('');
+  #textCount = 0;
   #textsLength = 0;
   #bytes = 0;
   /** The oldest entry that is kept. */
@@ -78,8 +80,9 @@ export class ChangeRing {
     numbers[slot * NUMBERS + OWNER_START] = this.#textsLength + key.length;
     this.#textsLength += bytes;
     numbers[slot * NUMBERS + OWNER_END] = this.#textsLength;
-    const count = this.#texts.push(key, owner);
-    if (this.#textsLength + count >= PAGE_LENGTH) this.#closePage();
+    this.#texts[this.#textCount++] = key;
+    this.#texts[this.#textCount++] = owner;
+    if (this.#textsLength >= PAGE_LENGTH || this.#textCount === PAGE_TEXTS) this.#closePage();
     this.#kinds[slot] = kind;
     this.#bytes += bytes;
     while (this.#bytes > this.#bytesMax) this.#dropOldest();
@@ -129,16 +132,17 @@ export class ChangeRing {
 
   /** The text between the offsets in this field and the next. */
   #text(slot: number, field: number): ByteString {
-    if (this.#texts.length > 0) this.#closePage();
+    if (this.#textCount > 0) this.#closePage();
     const at = slot * NUMBERS + field;
     return this.#pages[slot]!.slice(this.#numbers[at], this.#numbers[at + 1]);
   }
 
   #closePage(): void {
     const page = this.#texts.join('');
-    const from = Math.max(this.first, this.end - this.#texts.length / 2);
+    const from = Math.max(this.first, this.end - this.#textCount / 2);
     for (let number = from; number < this.end; number++) this.#pages[this.#slotOf(number)] = page;
-    this.#texts = [];
+    this.#texts.fill('');
+    this.#textCount = 0;
     this.#textsLength = 0;
   }
 

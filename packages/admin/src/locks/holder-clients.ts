@@ -32,7 +32,7 @@ export async function withHolderClients(
   const holders = locks.slice(0, LOCKS_MAX).map((lock) => {
     const source = monitor.sourceOf(lock.protocol)!;
     const key = source.keyOf(lock.name);
-    const [[holder]] = monitor.parties(source, key, clusterMs, 0);
+    const [[holder]] = monitor.places.parties(source, key, clusterMs, 0);
     // The lock may have changed hands since it was listed.
     const isSame = holder !== undefined && holder.token === lock.token;
     wanted.push(isSame ? wantedOf(lock.protocol, key, holder) : {});

@@ -1,5 +1,6 @@
-import type { ByteString, Revision, Token, WallTimeMs } from '@lockstep/model';
+import type { ByteString, Revision, Token } from '@lockstep/model';
 import type { Replica } from '@lockstep/replica';
+import type { Applying } from './applying.ts';
 import { ChangeRing, type EntryKind } from './change-ring.ts';
 
 /** Other tenants may read a lock's history, so it has no tenant's name or address. */
@@ -11,15 +12,14 @@ const MIB = 1024 * 1024;
 export class LockLog {
   readonly recent = new ChangeRing(65_536, 8 * MIB);
   readonly #replica: Replica;
+  readonly #applying: Applying;
   #interruptedAt = 0;
   /** How often locks changed without entries. */
   interruptions = 0;
-  /** The revision of the transaction being applied, 0 if it took none, and its wall time. */
-  revision: Revision = 0;
-  wall: WallTimeMs = 0;
 
-  constructor(replica: Replica) {
+  constructor(replica: Replica, applying: Applying) {
     this.#replica = replica;
+    this.#applying = applying;
   }
 
   append(
@@ -30,8 +30,8 @@ export class LockLog {
     token: Token | undefined,
     ms: number | undefined,
   ): void {
-    const position = this.revision || this.#replica.state.revision + 0.5;
-    this.recent.append(source, key, kind, owner, token, ms, position, this.wall);
+    const { position, wall } = this.#applying;
+    this.recent.append(source, key, kind, owner, token, ms, position, wall);
   }
 
   /** Records that locks changed without entries. No stream can resume across this. */

@@ -1,16 +1,14 @@
-import type { LockInspector } from '@lockstep/replica';
 import type { Metric } from 'prom-client';
 import { scrapedDurations, scrapedNumbers } from '../scraped.ts';
+import type { LockMonitor } from './lock-monitor.ts';
 import type { LockSource } from './lock-source.ts';
 import { BUCKETS_MS, type Durations } from './statistics.ts';
-
-export type LockCounts = ReturnType<LockInspector['counts']>;
 
 type Read<T> = (source: LockSource) => T;
 
 /** The `lockstep_lock*` metrics. Their only label is the protocol. */
-export function lockMetrics(sources: readonly LockSource[], counts: Read<LockCounts>): Metric[] {
-  const each = <T>(read: Read<T>) => sources.map((one) => [one.protocol, read(one)] as const);
+export function lockMetrics({ measured, places }: LockMonitor): Metric[] {
+  const each = <T>(read: Read<T>) => measured.map((one) => [one.protocol, read(one)] as const);
   const number = (type: 'gauge' | 'counter', name: string, help: string, read: Read<number>) =>
     scrapedNumbers(type, name, help, 'protocol', () => each(read));
   const histogram = (name: string, help: string, read: Read<Durations>): Metric =>
@@ -18,12 +16,17 @@ export function lockMetrics(sources: readonly LockSource[], counts: Read<LockCou
       each(read).map(([protocol, { counts, sumMs }]) => [protocol, { buckets: counts, sumMs }]),
     );
   return [
-    number('gauge', 'lockstep_locks_held', 'Locks that are held.', (one) => counts(one).held),
+    number(
+      'gauge',
+      'lockstep_locks_held',
+      'Locks that are held.',
+      (one) => places.counts(one).held,
+    ),
     number(
       'gauge',
       'lockstep_lock_waiters',
       'Clients queued for a lock.',
-      (one) => counts(one).waiters,
+      (one) => places.counts(one).waiters,
     ),
     number(
       'counter',

@@ -11,6 +11,7 @@ import { ownClients } from '../tenants/tenant-scope.ts';
 import type { WaitMonitor } from '../waits/wait-monitor.ts';
 import { wholeName } from './abbreviation.ts';
 import { type IdentifyHolders, locksOfClient, withHolderClients } from './holder-clients.ts';
+import { findLocks } from './lock-listing.ts';
 import type { LockMonitor } from './lock-monitor.ts';
 import { filterOf, type LockFilter, requireSource } from './lock-query.ts';
 import { lockReaderOf, partyFor } from './lock-reader.ts';
@@ -57,7 +58,7 @@ function* listOf(
   const { replica } = monitor;
   const { revision } = replica.state;
   const locks: Lock[] = yield* mapSliced(
-    yield* monitor.find(prefix, all, undefined, tenant),
+    yield* findLocks(monitor, prefix, all, undefined, tenant),
     ({ source, key }) => source.lock(key, Math.max(clusterMs, replica.state.time), all),
   );
   return { revision, locks };
@@ -75,17 +76,17 @@ async function detail(
   const clusterMs = await caughtUp(monitor.replica);
   await monitor.loaded();
   const name = await wholeName(monitor, call, given);
-  const key = monitor.keyFor(tenant, source, name);
+  const key = monitor.tenants.keyFor(tenant, source, name);
   const lock = { protocol: source.protocol, name, revision: monitor.replica.state.revision };
   // To a tenant, the locks of others look as if they had never been held.
-  const isShown = !source.isHidden(key) && monitor.shows(tenant, source, key);
+  const isShown = !source.isHidden(key) && monitor.tenants.shows(tenant, source, key);
   if (!isShown) return { ...lock, holders: [], queue: [], waiters: 0, history: [] };
-  const [holders, queue] = monitor.parties(source, key, clusterMs, WAITERS_SHOWN);
+  const [holders, queue] = monitor.places.parties(source, key, clusterMs, WAITERS_SHOWN);
   const parties = [
     ...holders.map((one) => withRenewal(monitor, source, key, one, clusterMs)),
     ...queue,
   ].map((one) => byWallClock(monitor, one, clusterMs));
-  const [own] = holders[0]?.lease === undefined ? [source] : monitor.unbridged(source, key);
+  const [own] = holders[0]?.lease === undefined ? [source] : monitor.places.unbridged(source, key);
   const bridged = own !== source && { leaseProtocol: own.protocol };
   const { waiters = 0, blockedBy } = source.lock(key, clusterMs, true) ?? {};
   const past = await lockEvents(monitor, source, key, call);
@@ -102,7 +103,8 @@ async function detail(
     const waitsFor = (waits?.awaitedBy(source.protocol, holders[at]!, identified.clients[at]) ?? [])
       .filter(
         (one) =>
-          (one.source !== source || one.key !== key) && monitor.shows(tenant, one.source, one.key),
+          (one.source !== source || one.key !== key) &&
+          monitor.tenants.shows(tenant, one.source, one.key),
       )
       .map((one) => ({ protocol: one.source.protocol, name: one.source.nameOf(one.key) }));
     return { ...holder, ...bridged, ...(waitsFor.length > 0 && { waitsFor }) };

@@ -12,10 +12,12 @@ import type { StateView } from '@lockstep/state-machine';
 import type { HolderOrWaiter, Lock, LockEvent } from '../api.ts';
 import type { LockAuthors } from '../clients/authors.ts';
 import type { Recorder } from '../history/recorder.ts';
-import { restricted } from '../history/records.ts';
+import { restricted } from '../history/restricted.ts';
 import type { LockChange } from './change-ring.ts';
 import type { LockLog } from './lock-log.ts';
 import { LockStatistics } from './statistics.ts';
+
+export type LockCounts = ReturnType<LockInspector['counts']>;
 
 export const WAITERS_SHOWN = 1000;
 
@@ -169,8 +171,8 @@ export class LockSource implements LockObserver {
     this.#log.append(this.number, key, 'changed', '', undefined, undefined);
   }
 
-  reset(_isRemoved?: (key: ByteString) => boolean, ending?: LockEnding, keyspace?: number): void {
-    if (ending !== undefined && keyspace !== undefined) this.#recorder.cleared(keyspace, ending);
+  reset(cleared?: { readonly keyspace: number; readonly ending: LockEnding }): void {
+    if (cleared !== undefined) this.#recorder.cleared(cleared.keyspace, cleared.ending);
     this.#log.interrupt();
   }
 

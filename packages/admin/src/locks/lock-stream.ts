@@ -18,7 +18,8 @@ import {
 } from './change-batch.ts';
 import { ClusterTime } from './cluster-time.ts';
 import { withHolderClients } from './holder-clients.ts';
-import type { FoundLock, LockMonitor } from './lock-monitor.ts';
+import { type FoundLock, findLocks } from './lock-listing.ts';
+import type { LockMonitor } from './lock-monitor.ts';
 import { filterOf } from './lock-query.ts';
 import { StreamClient, TRY_AGAIN } from './stream-client.ts';
 
@@ -137,7 +138,7 @@ export class LockStream implements ApiRoute {
         client.table = table.reverse();
         this.#scheduleSend();
       };
-      runFor(client.connection, monitor.find(prefix, all, undefined, tenant), found);
+      runFor(client.connection, findLocks(monitor, prefix, all, undefined, tenant), found);
     }
     this.#send();
     this.#sendCluster([client]);
@@ -241,8 +242,8 @@ export class LockStream implements ApiRoute {
     const locks = client.visible.flatMap(({ protocol, name }) => {
       const source = this.#monitor.sourceOf(protocol);
       if (source === undefined) return [];
-      const key = this.#monitor.keyFor(client.filter.tenant, source, name);
-      if (!this.#monitor.shows(client.filter.tenant, source, key)) return [];
+      const key = this.#monitor.tenants.keyFor(client.filter.tenant, source, name);
+      if (!this.#monitor.tenants.shows(client.filter.tenant, source, key)) return [];
       return source.lock(key, clusterMs, client.filter.all) ?? [];
     });
     client.send(encode({ type: 'countdown', locks }));

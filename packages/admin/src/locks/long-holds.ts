@@ -90,6 +90,7 @@ export class LongHolds {
     const stride = Math.ceil((end - from) / RELEASES_PER_TICK);
     let releases = 0;
     const queued = sources.map(() => new Set<ByteString>());
+    const released = sources.map(() => new Map<ByteString, Releases>());
     for (let number = from; number < end; number++) {
       const kind = recent.kindOf(number);
       if (kind === 'queued') {
@@ -100,8 +101,9 @@ export class LongHolds {
         const isLong = ms * USUAL_FACTOR > HELD_MS_MIN;
         // A hold that lasted through an outage says nothing about what is usual.
         if (isLong && recent.entry(number).at - ms < recorder.wallTimes.steadySince) continue;
-        if (isLong || (ms >= 0 && releases++ % stride === 0))
-          this.#released(recent.sourceOf(number), recent.keyOf(number), ms);
+        if (!isLong && (ms < 0 || releases++ % stride !== 0)) continue;
+        const source = recent.sourceOf(number);
+        this.#released(source, recent.keyOf(number), ms, released[source]!);
       }
     }
     for (const source of sources) {
@@ -112,15 +114,25 @@ export class LongHolds {
     }
   }
 
-  #released(source: number, key: ByteString, heldMs: number): void {
+  /** `known` has the families of the keys that this tick has seen. */
+  #released(
+    source: number,
+    key: ByteString,
+    heldMs: number,
+    known: Map<ByteString, Releases>,
+  ): void {
     if (key.length > KEY_BYTES_MAX) return;
-    const family = familyOf(source, key);
-    const releases = this.#releases.get(family) ?? { count: 0, longestMs: 0, longestBeforeMs: 0 };
+    let releases = known.get(key);
+    if (releases === undefined) {
+      const family = familyOf(source, key);
+      releases = this.#releases.get(family) ?? { count: 0, longestMs: 0, longestBeforeMs: 0 };
+      setBounded(this.#releases, family, releases, FAMILIES_MAX);
+      known.set(key, releases);
+    }
     if (++releases.count % GENERATION_RELEASES === 0) {
       [releases.longestBeforeMs, releases.longestMs] = [releases.longestMs, 0];
     }
     releases.longestMs = Math.max(releases.longestMs, heldMs);
-    setBounded(this.#releases, family, releases, FAMILIES_MAX);
   }
 
   #checkQueues(): void {

@@ -24,7 +24,7 @@ export function withRenewal(
     const isSeen = renewedAt > Math.max(monitor.followedSince, now - (holder.ageMs ?? now));
     return isSeen ? { ...holder, renewedMsAgo: Math.max(0, now - renewedAt) } : holder;
   }
-  const [own, ownKey] = monitor.unbridged(source, key);
+  const [own, ownKey] = monitor.places.unbridged(source, key);
   const [{ renewedMsAgo, leaseTtlMs } = holder] =
     own === source ? [] : own.inspector.holders(ownKey, now);
   return { ...holder, renewedMsAgo, leaseTtlMs };

@@ -2,7 +2,7 @@ import type { Socket } from 'node:net';
 import { performance } from 'node:perf_hooks';
 import type { RawData, WebSocket } from 'ws';
 import type { LockId } from '../api.ts';
-import type { FoundLock } from './lock-monitor.ts';
+import type { FoundLock } from './lock-listing.ts';
 import type { LockFilter } from './lock-query.ts';
 
 const VISIBLE_MAX = 200;

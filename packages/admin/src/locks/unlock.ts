@@ -47,12 +47,13 @@ export async function unlock(monitor: LockMonitor, call: ApiCall): Promise<Unloc
   const { tenant } = call;
   const name = await wholeName(monitor, call, given);
   const visible = monitor.sources
-    .map((source) => ({ source, key: monitor.keyFor(tenant, source, name) }))
-    .filter(({ source, key }) => monitor.shows(tenant, source, key));
+    .map((source) => ({ source, key: monitor.tenants.keyFor(tenant, source, name) }))
+    .filter(({ source, key }) => monitor.tenants.shows(tenant, source, key));
   const asked = visible.filter(({ source }) => sources.includes(source));
   const { source, key, lock } = findHeld(asked, name, token, clusterMs);
   if (tenant !== undefined) {
-    if (!monitor.shows(tenant, source, key, 'write')) throw mayNotChange(tenant, 'this lock');
+    if (!monitor.tenants.shows(tenant, source, key, 'write'))
+      throw mayNotChange(tenant, 'this lock');
     if (lock.closed) throw mayNotChange(tenant, 'a lock-delay', 'wait, or ask an administrator');
   }
   if (lock.blockedBy !== undefined && lock.token === 0) {
@@ -75,7 +76,9 @@ export async function unlock(monitor: LockMonitor, call: ApiCall): Promise<Unloc
     call.audit({ action, subject, reason: reason || undefined });
   };
   // The bridge's own release would bypass the rules of the holder's protocol.
-  const [{ inspector, protocol }, at] = tenant ? monitor.unbridged(source, key) : [source, key];
+  const [{ inspector, protocol }, at] = tenant
+    ? monitor.places.unbridged(source, key)
+    : [source, key];
   const command = inspector.releaseCommand(at, tokens, tenant ? BY_TENANT : call.caller, reason);
   const submitted = submitAsCaller(replica, call, `unlock ${protocol}`, command);
   const outcome = await submitted.catch((error: { outcome?: string }) => {

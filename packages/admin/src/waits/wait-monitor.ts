@@ -133,7 +133,12 @@ export class WaitMonitor {
   ): Sampled | undefined {
     const summary = source.inspector.summary(key, clusterMs, false);
     if (summary === undefined || source.isHidden(key)) return undefined;
-    const [holders, queue] = this.#monitor.parties(source, key, clusterMs, PARTIES_PER_LOCK_MAX);
+    const [holders, queue] = this.#monitor.places.parties(
+      source,
+      key,
+      clusterMs,
+      PARTIES_PER_LOCK_MAX,
+    );
     if (holders.length > PARTIES_PER_LOCK_MAX) return undefined;
     const last = this.#sampled.get(`${source.number} ${key}`);
     const hasMoved = last?.holders.map(idOf).join() !== holders.map(idOf).join();

@@ -123,11 +123,8 @@ export interface LockObserver {
   ): void;
   /** The summary changed in something other than its time left. */
   changed(key: ByteString): void;
-  /**
-   * Too many locks changed to report each. The locks that `isRemoved` matches have ended. The
-   * history records that only with `keyspace`, which is their keyspace in `placeOf`.
-   */
-  reset(isRemoved?: (key: ByteString) => boolean, ending?: LockEnding, keyspace?: number): void;
+  /** Too many locks changed to report each. `cleared`: all in that keyspace of `placeOf` ended. */
+  reset(cleared?: { readonly keyspace: number; readonly ending: LockEnding }): void;
 }
 
 export type InspectLocks = (state: StateView, observer: LockObserver) => LockInspector;

@@ -34,6 +34,8 @@ export interface QueueRules<C extends Contender> {
   identifierOf?(contender: C, state: StateView): ByteString | undefined;
   /** See `LockParty.isRestricted`. */
   isRestricted?(contender: C, state: StateView): boolean;
+  /** The lock has had no contender for a while, and `follows` is now false. */
+  dropped?(name: ByteString): void;
   /** Further fields of a party and of a summary. Only listings call them. */
   partyFields?(contender: C, contenders: readonly C[], name: ByteString): Partial<LockParty>;
   summaryFields?(contenders: readonly C[], name: ByteString): Partial<LockSummary>;
@@ -49,9 +51,16 @@ interface Queue<C> {
   isContended: boolean;
   /** Whether it changed since the last `settle`. */
   isChanged: boolean;
+  /** Whether it is in `LockQueues.#emptied`. */
+  wasEmptied: boolean;
 }
 
 const NOBODY: readonly never[] = [];
+
+/** Most locks are taken again soon, so an empty queue stays for up to this long. */
+const EMPTY_MS_MAX = 1000;
+const EMPTY_BYTES_MAX = 256 * 1024;
+const QUEUE_BYTES = 200;
 
 /**
  * An index of locks whose clients queue by creating one leased record each, as the recipes of etcd
@@ -63,7 +72,13 @@ export class LockQueues<C extends Contender> {
   readonly #rules: QueueRules<C>;
   readonly #queues = new KeyTable<Queue<C>>();
   readonly #changed: Queue<C>[] = [];
-  readonly #joined: { readonly name: ByteString; readonly contender: C }[] = [];
+  /** The contenders that have joined since the last `settle`, and the queue of each. */
+  readonly #joined: C[] = [];
+  readonly #joinedQueues: Queue<C>[] = [];
+  /** The queues that have been empty since they were last swept. */
+  readonly #emptied: Queue<C>[] = [];
+  #emptiedBytes = 0;
+  #sweepAt: ClusterTimeMs = 0;
   readonly #contended = new Set<Queue<C>>();
   #contenders = 0;
   #held = 0;
@@ -99,6 +114,7 @@ export class LockQueues<C extends Contender> {
         unrelated: NOBODY,
         isContended: false,
         isChanged: false,
+        wasEmptied: false,
       };
       this.#queues.add(queue);
     } else if (contender.token > (queue.contenders.at(-1)?.token ?? 0)) {
@@ -108,7 +124,10 @@ export class LockQueues<C extends Contender> {
       if (queue.contenders[at]?.key === contender.key) return;
       queue.contenders.splice(at, 0, contender);
     }
-    if (this.#isLoaded) this.#joined.push({ name, contender });
+    if (this.#isLoaded) {
+      this.#joined.push(contender);
+      this.#joinedQueues.push(queue);
+    }
     this.#contenders++;
     this.#markChanged(queue);
   }
@@ -123,6 +142,7 @@ export class LockQueues<C extends Contender> {
     if (at === 0) queue.contenders.shift();
     else queue.contenders.splice(at, 1);
     this.#contenders--;
+    if (queue.contenders.length === 0) this.#noteEmpty(queue, key);
     this.#markChanged(queue);
     if (!this.#isLoaded) return true;
     if (!contender.holds && !contender.hasHeld) this.#observer.changed(name);
@@ -136,23 +156,34 @@ export class LockQueues<C extends Contender> {
   /** Call it when something other than a lock's contenders may have changed its holders. */
   reconsider(name: ByteString): void {
     const queue = this.#queues.get(name);
-    if (queue === undefined) return;
+    if (queue === undefined || queue.contenders.length === 0) return;
     if (this.#isLoaded && !queue.isChanged) this.#observer.changed(name);
     this.#markChanged(queue);
   }
 
   /** Reports the new holders and waiters. Call it at the end of each transaction. */
   settle(): void {
-    if (this.#changed.length === 0 || !this.#isLoaded) return;
+    if (this.#changed.length + this.#emptied.length === 0 || !this.#isLoaded) return;
     const { time } = this.#state;
     for (let queue = this.#changed.pop(); queue !== undefined; queue = this.#changed.pop()) {
       this.#elect(queue, time);
     }
-    for (const { name, contender } of this.#joined) {
-      if (!contender.holds) this.#observer.queued(name, contender.owner, contender.token);
+    for (let at = 0; at < this.#joined.length; at++) {
+      const one = this.#joined[at]!;
+      if (!one.holds) this.#observer.queued(this.#joinedQueues[at]!.key, one.owner, one.token);
     }
-    // Unlike setting the length, this keeps the array's storage.
-    while (this.#joined.pop() !== undefined);
+    // Unlike setting the length, this keeps the arrays' storage.
+    while (this.#joined.pop() !== undefined) this.#joinedQueues.pop();
+    if (time >= this.#sweepAt || this.#emptiedBytes > EMPTY_BYTES_MAX) this.#sweep(time);
+  }
+
+  /** True while a lock has contenders, and for a while after. */
+  follows(name: ByteString): boolean {
+    return this.#queues.has(name);
+  }
+
+  get followsAny(): boolean {
+    return this.#queues.size > 0;
   }
 
   get isEmpty(): boolean {
@@ -163,8 +194,8 @@ export class LockQueues<C extends Contender> {
     for (const { key } of this.#contended) yield key;
   }
 
-  names(): Iterable<ByteString> {
-    return this.#queues.keys();
+  *names(): Iterable<ByteString> {
+    for (const { key, contenders } of this.#queues.values()) if (contenders.length > 0) yield key;
   }
 
   /** Oldest first. */
@@ -178,7 +209,7 @@ export class LockQueues<C extends Contender> {
 
   summary(name: ByteString, clusterMs: number): LockSummary | undefined {
     const queue = this.#queues.get(name);
-    if (queue === undefined || !this.#isLoaded) return undefined;
+    if (!queue?.contenders.length || !this.#isLoaded) return undefined;
     const first = queue.holders[0];
     return {
       owner: first?.owner ?? '',
@@ -239,6 +270,25 @@ export class LockQueues<C extends Contender> {
     queue.isChanged = true;
   }
 
+  /** A queue's name is a part of a contender's key, and keeps all of that in memory. */
+  #noteEmpty(queue: Queue<C>, lastKey: ByteString): void {
+    if (queue.wasEmptied) return;
+    queue.wasEmptied = true;
+    this.#emptied.push(queue);
+    this.#emptiedBytes += QUEUE_BYTES + lastKey.length;
+  }
+
+  #sweep(time: ClusterTimeMs): void {
+    for (const queue of this.#emptied.splice(0)) {
+      queue.wasEmptied = false;
+      if (queue.contenders.length > 0) continue;
+      this.#queues.delete(queue.key);
+      this.#rules.dropped?.(queue.key);
+    }
+    this.#emptiedBytes = 0;
+    this.#sweepAt = time + EMPTY_MS_MAX;
+  }
+
   /** Finds a queue's holders. `time` is undefined while loading. */
   #elect(queue: Queue<C>, time: ClusterTimeMs | undefined): void {
     const { key: name, contenders, holders: former } = queue;
@@ -273,7 +323,6 @@ export class LockQueues<C extends Contender> {
     if (!isContended && queue.isContended) this.#contended.delete(queue);
     queue.isContended = isContended;
     queue.isChanged = false;
-    if (contenders.length === 0) this.#queues.delete(name);
   }
 
   /** -1 if there is no such contender. Most leave from the head of their queue. */

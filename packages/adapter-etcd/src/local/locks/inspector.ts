@@ -75,6 +75,7 @@ function rulesOf(others: OtherKeys): QueueRules<LockKey> {
     holdersOf,
     compare: (a, b) => ascending(a.key, b.key),
     leaseText: leaseHex,
+    dropped: (name) => others.forget(name),
     identifierOf(contender, state) {
       const record = state.get(ETCD, contender.key);
       return record && !isSingle(contender) ? identifierIn(record) : undefined;
@@ -124,7 +125,8 @@ function inspectEtcdLocks(state: StateView, observer: LockObserver): LockInspect
     const { name, owner, wants, isNumbered = false } = claim;
     if (wants === 'single' && namesTenantPrefix(state, key)) return undefined;
     const { lease, token } = record;
-    if (!isInUse(name) && isShallow(name)) others.scan(name, key);
+    const isAlone = queues.follows(name) && others.of(name) === undefined;
+    if (!isAlone && !isInUse(name) && isShallow(name)) others.scan(name, key);
     queues.join(name, {
       wants,
       isNumbered,
@@ -141,22 +143,18 @@ function inspectEtcdLocks(state: StateView, observer: LockObserver): LockInspect
 
   /** Goes by the key alone, because a contender may have changed its value. */
   function leave(key: ByteString, { token }: EtcdRecord, ending: LockEnding): void {
-    const leaves = (name: ByteString): boolean => {
-      if (!queues.leave(name, key, token, ending)) return false;
-      if (!others.isEmpty && !isInUse(name)) others.forget(name);
-      return true;
-    };
     const parent = key.slice(0, key.lastIndexOf('/'));
-    if (!leaves(parent) && !leaves(key)) leaves(parent.slice(0, parent.lastIndexOf('/')));
+    if (queues.leave(parent, key, token, ending) || queues.leave(key, key, token, ending)) return;
+    queues.leave(parent.slice(0, parent.lastIndexOf('/')), key, token, ending);
   }
 
   /** Updates the locks above a key. `own` is the one for which the key now contends. */
   function updateAbove(key: ByteString, record: EtcdRecord | undefined, own?: ByteString): void {
     let slash = key.indexOf('/');
     for (let depth = 0; slash >= 0 && depth < DEPTH_MAX; depth++) {
-      const name = key.slice(0, slash);
+      const name = slash === own?.length ? own : key.slice(0, slash);
       if (record !== undefined && slash !== own?.length) {
-        if (isInUse(name)) others.add(name, key, record);
+        if (queues.follows(name)) others.add(name, key, record);
       } else if (!others.isEmpty && others.remove(name, key)) queues.reconsider(name);
       slash = key.indexOf('/', slash + 1);
     }
@@ -204,7 +202,7 @@ function inspectEtcdLocks(state: StateView, observer: LockObserver): LockInspect
           leave(key, previous, commonEnding(transaction) ?? endingOf(transaction.args, record));
         }
         const own = record && join(key, record, transaction.time);
-        if (!(record ? queues : others).isEmpty) updateAbove(key, record, own);
+        if (record ? queues.followsAny : !others.isEmpty) updateAbove(key, record, own);
       }
       queues.settle();
     },

@@ -1,5 +1,5 @@
 // etcd's recipes wait for every older key under `NAME/`, also for plain data and nested locks.
-// This index has those other keys, for each lock that has contenders.
+// This index has those other keys, for each lock that `LockQueues` follows.
 import { type ByteString, NameMap } from '@lockstep/model';
 import type { StateView } from '@lockstep/state-machine';
 import { ETCD, type EtcdRecord } from '../../state/keyspace.ts';

@@ -1,5 +1,6 @@
 // What the keys of etcd's lock recipes look like, and which of them hold.
 import type { ByteString, Token } from '@lockstep/model';
+import { rememberedTexts } from '@lockstep/replica';
 import { type EtcdRecord, recordLeaseId, valueLength, valueStart } from '../../state/keyspace.ts';
 import { leaseHex, sharedLeaseIn } from '../../state/locks/recognize.ts';
 
@@ -38,6 +39,8 @@ const RW_MUTEX = /\/(read|write)\/\d{19}$/;
 const SINGLE_KEY = /^\/(locks\/|tooz\/locks)/;
 const UUID_LENGTHS = [16, 36];
 
+const ownerOf = rememberedTexts(leaseHex);
+
 export function wantsOf(record: EtcdRecord): Wants {
   const role = valueLength(record) === 0 ? null : ROLE.exec(valueStart(record, ROLE_BYTES_MAX));
   if (role === null) return 'alone';
@@ -59,7 +62,7 @@ function nameBefore(key: ByteString, last: ByteString): ByteString | undefined {
 export function claimOf(key: ByteString, record: EtcdRecord): Intent | undefined {
   if (record.lease === 0) return undefined;
   const lease = recordLeaseId(record);
-  const owner = leaseHex(lease);
+  const owner = ownerOf(record.lease, lease);
   // The election of npm's etcd3 writes its lease in decimal.
   const name =
     nameBefore(key, owner) ?? (/\d$/.test(key) ? nameBefore(key, String(lease)) : undefined);

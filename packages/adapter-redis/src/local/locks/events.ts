@@ -18,12 +18,7 @@ import {
 } from '@lockstep/state-machine';
 import { databaseOf } from '../../state/keyspaces.ts';
 import { decodeLockDetails } from '../../state/lock-session.ts';
-import {
-  isClientLock,
-  lockKey,
-  redissonHolders,
-  splitLockKey,
-} from '../../state/locks/recognize.ts';
+import { isClientLock, lockKey, redissonHolders } from '../../state/locks/recognize.ts';
 import { noteUseAsLock, valueUseOf } from '../../state/locks/value-use.ts';
 import { REDIS_PROTOCOL, type RedisEvent } from '../../state/notification.ts';
 import type { RedisRecord } from '../../state/value.ts';
@@ -96,9 +91,8 @@ export class LockEvents {
       if (db === undefined || event.outcome === 'served') return;
       this.#observer.changed(lockKey(db, event.waiter.keys[0]!));
     } else if (event.kind === 'clear') {
-      const db = databaseOf.get(event.keyspace);
-      if (db !== undefined)
-        this.#observer.reset((key) => splitLockKey(key)[0] === db, FLUSHED, event.keyspace.id);
+      if (databaseOf.has(event.keyspace))
+        this.#observer.reset({ keyspace: event.keyspace.id, ending: FLUSHED });
     }
   }
 

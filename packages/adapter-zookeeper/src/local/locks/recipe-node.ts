@@ -1,5 +1,5 @@
 import type { ByteString, ClusterTimeMs, LeaseHandle, Token } from '@lockstep/model';
-import type { Contender } from '@lockstep/replica';
+import { type Contender, rememberedTexts } from '@lockstep/replica';
 import type { Intent } from '../../state/locks/recognize.ts';
 import { baseName } from '../../wire/paths.ts';
 
@@ -7,6 +7,7 @@ import { baseName } from '../../wire/paths.ts';
 export type Recipe = 'kazoo' | 'go' | 'mutex' | 'read-write' | 'latch' | 'semaphore' | 'unknown';
 
 export const sessionText = (id: bigint): string => `0x${id.toString(16)}`;
+const rememberedSession = rememberedTexts((id) => `${sessionText(id)} `);
 
 /**
  * A node in the index of locks. Each sequential ephemeral node has one, and the node's estimate of
@@ -42,7 +43,7 @@ export class RecipeNode implements Contender {
   }
 
   get owner(): ByteString {
-    return `${sessionText(this.session)} ${baseName(this.key)}`;
+    return rememberedSession(this.lease, this.session) + baseName(this.key);
   }
 
   /** The same node, as a contender at a semaphore's gate. */

@@ -13,8 +13,8 @@ import type { ByteString } from '@lockstep/model';
 import type { KeyStore } from '@lockstep/replica';
 import { isUnder } from '@lockstep/state-machine';
 import { SEARCH_MS } from '../../history/find-holds.ts';
+import { hasGapBetween } from '../../history/flushes.ts';
 import { FOREVER } from '../../history/question.ts';
-import { hasGapBetween } from '../../history/records.ts';
 import type { LockMonitor } from '../../locks/lock-monitor.ts';
 import {
   type ChangeQuestion,
@@ -49,7 +49,7 @@ export async function readChanges(
   question: ChangeQuestion,
 ): Promise<FoundChanges> {
   const { journal } = monitor;
-  monitor.advance();
+  monitor.recorder.advance();
   const behind = {
     from: journal.reached,
     until: { revision: FOREVER, at: FOREVER },

@@ -42,7 +42,10 @@ export class JournalRecorder {
 
   /** Call it last, so that the file that covers a revision has its last change. */
   applied(transaction: AppliedTransaction): void {
-    if (this.#tracked.size === 0) return;
+    if (this.#tracked.size > 0) this.#record(transaction);
+  }
+
+  #record(transaction: AppliedTransaction): void {
     const { state } = this.#replica;
     if (state.featureLevel !== this.#featureLevel) this.reload();
     const changes = differencesOf(state, this.#tracked, transaction.events);
