@@ -96,6 +96,24 @@ it('etcd: names the data that blocks a lock, and grants when all of it is gone',
   expect([await line(), await story()]).toEqual(['w|', 'granted']);
 });
 
+it('etcd: sees the data that came and went while a lock was free', async () => {
+  const { etcd, deleteKey, line, get } = await viewed('etcd', 'a');
+  const lease = await etcd.grant(3600);
+  const key = `a/${lease.toString(16)}`;
+  const lineOfNextHold = async () => {
+    await etcd.put(key, 'w', undefined, lease);
+    const seen = await line();
+    await deleteKey(key);
+    expect((await get('locks')).locks).toEqual([]);
+    return seen;
+  };
+  expect(await lineOfNextHold()).toBe('w|');
+  await etcd.put('a/settings', '');
+  expect([await lineOfNextHold(), await lineOfNextHold()]).toEqual(['|w', '|w']);
+  await deleteKey('a/settings');
+  expect(await lineOfNextHold()).toBe('w|');
+});
+
 it("ZooKeeper: follows threads that reach a new Curator semaphore's gate together", async () => {
   const { create, deleteNode, line, story, get } = await viewed('zookeeper', '/s');
   for (const path of ['/s', '/s/locks', '/s/leases']) await create(path);

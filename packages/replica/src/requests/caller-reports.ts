@@ -23,6 +23,9 @@ const closedPipelineOf = (caller: Caller | undefined): object | undefined =>
 export const wouldLeaveHole = (caller: Caller): boolean =>
   caller.isFollowed === true && closedPipelineOf(caller) === undefined;
 
+const isKnown = (doubted: ReadonlyMap<Sequence, Doubt>, known: Departures): boolean =>
+  [...doubted].every(([at, doubt]) => isSameDoubt(doubt, known.doubted.get(at)));
+
 /** Watches the callers of this member's pending commands, and says what the leader must hear. */
 export class CallerReports {
   /** Whether a waiting caller's command was late when the callers were last checked. */
@@ -100,17 +103,17 @@ export class CallerReports {
     this.#checkDueMs = circumstances.nowMs + REPORT_MS;
     const doubted = this.#check(circumstances);
     const known = this.#reported;
-    const departures = { incarnation, doubted };
-    this.#reported = doubted.size === 0 ? undefined : departures;
+    this.#reported = doubted && { incarnation, doubted };
     if (known === undefined) return this.#reported;
-    const isKnown = [...doubted].every(([at, doubt]) => isSameDoubt(doubt, known.doubted.get(at)));
-    return doubted.size > 0 && isKnown ? undefined : departures;
+    if (doubted === undefined) return { incarnation, doubted: new Map() };
+    return isKnown(doubted, known) ? undefined : this.#reported;
   }
 
-  #check({ nowMs, silentAgeMs, disruptedMs }: Circumstances): Map<Sequence, Doubt> {
-    const doubted = new Map<Sequence, Doubt>();
+  /** Undefined if no caller is doubted. */
+  #check({ nowMs, silentAgeMs, disruptedMs }: Circumstances): Map<Sequence, Doubt> | undefined {
+    let doubted: Map<Sequence, Doubt> | undefined;
     /** Each closed connection's value of `Doubt.pipeline`. */
-    const pipelines = new Map<object | undefined, number>();
+    let pipelines: Map<object | undefined, number> | undefined;
     this.hasLate = false;
     for (let sequence = this.#pending.first; sequence < this.#pending.next; sequence++) {
       const { caller, waiter, arrival, orderedBelow } = this.#pending.get(sequence)!;
@@ -131,13 +134,15 @@ export class CallerReports {
         hasMetFault: arrival.earliestMs <= disruptedMs,
         wouldLeaveHole: wouldLeaveHole(caller),
       });
-      if (closed !== undefined && !pipelines.has(closed)) {
+      if (closed !== undefined && !pipelines?.has(closed)) {
+        pipelines ??= new Map();
         if (this.#broken.has(closed)) pipelines.set(closed, BROKEN);
         else if (state !== 'waiting') pipelines.set(closed, sequence);
       }
-      const pipeline = pipelines.get(closed) ?? NO_PIPELINE;
+      const pipeline = pipelines?.get(closed) ?? NO_PIPELINE;
       if (state === 'waiting' && pipeline === NO_PIPELINE) continue;
       // However young a command is, it must not be applied after a hole.
+      doubted ??= new Map();
       doubted.set(sequence, {
         state: state === 'waiting' ? 'doubted' : state,
         pipeline,

@@ -113,14 +113,13 @@ function obstacleOf(
   // A bridged lock has mirrors, and an inspector of its own.
   if (hasBindings(state) && bindingIndex(state).placeAt(ZOOKEEPER_KEYSPACE.id, path))
     return undefined;
-  return childrenIndex(state)
-    .family(path)
-    .keys.find((key) => {
-      const node = waitsForSibling(first, key) ? findRecord(state, key) : undefined;
-      // After a restart, a contender that is older than the node is taken to hold already.
-      const isSeen = first.askedAt !== undefined || (node?.czxid ?? 0) < first.token;
-      return node !== undefined && node.mode !== NodeMode.Ephemeral && isSeen;
-    });
+  for (const key of childrenIndex(state).family(path).keys) {
+    const node = waitsForSibling(first, key) ? findRecord(state, key) : undefined;
+    // After a restart, a contender that is older than the node is taken to hold already.
+    const isSeen = first.askedAt !== undefined || (node?.czxid ?? 0) < first.token;
+    if (node !== undefined && node.mode !== NodeMode.Ephemeral && isSeen) return key;
+  }
+  return undefined;
 }
 
 const DELETED: LockEnding = {

@@ -35,8 +35,10 @@ const NONE: readonly RecipeNode[] = [];
 export const unrelatedOf = (nodes: readonly RecipeNode[]): readonly RecipeNode[] =>
   isMixed(nodes) ? nodes.filter(({ recipe }) => recipe === 'unknown') : NONE;
 
-export function holdersOf(nodes: readonly RecipeNode[]): readonly RecipeNode[] {
-  if (!isMixed(nodes)) return holdersBy(nodes[0]!.recipe, nodes);
+export const holdersOf = (nodes: readonly RecipeNode[]): readonly RecipeNode[] =>
+  isMixed(nodes) ? holdersOfEachRecipe(nodes) : holdersBy(nodes[0]!.recipe, nodes);
+
+function holdersOfEachRecipe(nodes: readonly RecipeNode[]): readonly RecipeNode[] {
   const recipes = new Set(nodes.map(({ recipe }) => recipe));
   recipes.delete('unknown');
   return [...recipes].flatMap((recipe) => {
@@ -51,8 +53,11 @@ function holdersBy(recipe: Recipe, nodes: readonly RecipeNode[]): readonly Recip
   if (nodes.length === 1 || (first.wants === 'alone' && recipe !== 'read-write')) return [first];
   const at = nodes.findIndex(({ wants }) => wants === 'alone');
   if (at < 0 || recipe !== 'read-write') return nodes.slice(0, at < 0 ? undefined : at);
-  // Curator gives a read lock inside a write lock the writer's number, so it precedes older nodes.
-  const writer = nodes[at]!;
+  return holdersBeside(nodes[at]!, nodes);
+}
+
+/** Curator gives a read lock inside a write lock the writer's number, so it precedes older nodes. */
+function holdersBeside(writer: RecipeNode, nodes: readonly RecipeNode[]): readonly RecipeNode[] {
   const limit = sequenceOf(writer.key);
   const readers = nodes.filter(({ wants, key }) => wants === 'shared' && sequenceOf(key) <= limit);
   return readers.some(({ key }) => sequenceOf(key) < limit) ? readers : [writer, ...readers];
