@@ -101,7 +101,8 @@ export function* surveyLocks(
 
   /** By tenant too, because a bridge cannot join two tenants' locks. */
   function group(lock: Held & PlacedLock): void {
-    const id = `${monitor.tenants.tenantOf(lock.source, lock.key)?.name} ${bareName(lock.location)}`;
+    const tenant = monitor.tenants.tenantOf(lock.source, lock.key);
+    const id = `${tenant?.name} ${bareName(lock.location)}`;
     const others = groups.get(id);
     if (others === undefined) {
       if (lock.source !== sources.at(-1) && groups.size < NAMES_MAX) groups.set(id, [lock]);

@@ -78,9 +78,9 @@ export class UnlistedChanges {
 
   /**
    * The origin's own clock gives the order in its current incarnation. On this member's clock, a
-   * request that waited in a freeze of 5 s can seem 1 s older than it is, and so older than a renewal
-   * just before it. A former incarnation may have ended in such a freeze, or in a restart that has
-   * reset the origin's clock. So its changes are later than a request only if both clocks say so.
+   * request that waited in a freeze of 5 s can seem 1 s older than it is, and so older than a
+   * renewal just before it. A former incarnation may have ended in such a freeze, or in a restart
+   * that has reset the origin's clock. So its changes are later only if both clocks say so.
    */
   listOwnByArrival(run: DatedRun): void {
     const isLater = ({ originMs }: Change): boolean => originMs > run.originMs + CLOCK_MARGIN_MS;

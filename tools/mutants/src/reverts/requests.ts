@@ -157,7 +157,8 @@ export const REQUESTS: readonly Revert[] = [
         file: `${REPLICA}/requests/unlisted-changes.ts`,
         find: 'this.#listSinceRead(this.#undated, run, CLOCK_MARGIN_MS);',
         replace:
-          'for (const holds of Object.values(this.#undated)) this.#list(holds, loggedAfterArrival(run, this.#nowMs));',
+          'for (const holds of Object.values(this.#undated)) ' +
+          'this.#list(holds, loggedAfterArrival(run, this.#nowMs));',
       },
     ],
   },

@@ -56,7 +56,7 @@ function holdersBy(recipe: Recipe, nodes: readonly RecipeNode[]): readonly Recip
   return holdersBeside(nodes[at]!, nodes);
 }
 
-/** Curator gives a read lock inside a write lock the writer's number, so it precedes older nodes. */
+/** Curator gives a read lock inside a write lock the writer's number. It precedes older nodes. */
 function holdersBeside(writer: RecipeNode, nodes: readonly RecipeNode[]): readonly RecipeNode[] {
   const limit = sequenceOf(writer.key);
   const readers = nodes.filter(({ wants, key }) => wants === 'shared' && sequenceOf(key) <= limit);
