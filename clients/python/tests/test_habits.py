@@ -189,7 +189,7 @@ def test_a_waiter_leaves_a_silent_member_behind_a_balancer(client, relay, name):
             # Only the connection with the watch falls silent, whichever HTTP it speaks.
             for link in relay.links:
                 link.is_stalled = b"create_request" in link.sent or link.sent.startswith(b"PRI")
-        # A watch is made anew after 30 s in any case.
+        # The check of the watches would take longer.
         assert granted.result(20)
 
 

@@ -8,18 +8,20 @@ import signal
 import ssl
 import subprocess
 import sys
+import time
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import suppress
+from contextlib import contextmanager, suppress
 
 import lockstep
 
 IS_ASYNC = sys.argv[1] == "asyncio"
 clients, calls, configs, followers = {}, {}, {}, {}
+recipes, groups = {}, {}
 logging.getLogger("lockstep").addHandler(logging.StreamHandler(logs := io.StringIO()))
 
 
 def in_seconds(options):
-    durations = {"ttl", "margin", "wait", "timeout", "grace"}
+    durations = {"ttl", "margin", "wait", "timeout", "grace", "every", "backoff"}
     return {name: value / 1000 if name in durations else value for name, value in options.items()}
 
 
@@ -122,6 +124,53 @@ class Call:
             work(hold)
 
 
+class Turn:
+    def __init__(self, hold, what):
+        self.hold, self.ending, self.has_ended = hold, None, False
+        self.facts = {"subject": what, "token": hold.token}
+        if isinstance(what, lockstep.Run):
+            self.facts |= {"subject": round(what.due.timestamp() * 1000), "attempt": what.attempt}
+
+
+class Recipe:
+    def __init__(self, client, how, name, endings=(), onStop=None, log=None, **options):
+        self.client, self.turns = client, []
+        self.endings, self.stays, self.log = iter(endings), onStop == "stay", log
+        if "timeZone" in options:
+            options["timezone"] = options.pop("timeZone")
+        work = self.in_task if IS_ASYNC else self.in_thread
+        call = run(getattr(client, how), name, work, **in_seconds(options))
+        self.task = asyncio.create_task(outcome_of(call))
+
+    def note(self, what, turn):
+        if self.log:
+            with open(self.log, "a") as file:
+                file.write(json.dumps([what, turn.facts["subject"], turn.hold.token]) + "\n")
+
+    @contextmanager
+    def turn(self, hold, what):
+        turn = Turn(hold, what)
+        turn.ending = next(self.endings, None)
+        self.turns.append(turn)
+        self.note("begin", turn)
+        yield lambda: turn.ending or (hold.stopping and not self.stays)
+        self.note("end", turn)
+        turn.has_ended = True
+        if turn.ending == "throw":
+            raise SyntaxError
+
+    async def in_task(self, hold, what):
+        with self.turn(hold, what) as is_over:
+            while not is_over():
+                with suppress(asyncio.CancelledError):  # The scenario decides when the work stops.
+                    await (asyncio.sleep if hold.stopping else hold.stopping.wait)(0.05)
+
+    def in_thread(self, hold, what):
+        with self.turn(hold, what) as is_over:
+            while not is_over():
+                (time.sleep if hold.stopping else hold.stopping.wait)(0.05)
+
+
 async def connect(id, options):
     if files := options.get("tls"):
         options["tls"] = ssl.create_default_context(cafile=files["ca"])
@@ -144,16 +193,19 @@ async def begin(id, client, *args):
     calls[id] = Call(clients[client], *args)
 
 
+def flags_of(hold):
+    flags = [name for name in ("stopping", "signal") if getattr(hold, name).is_set()]
+    with suppress(lockstep.LockLostError):
+        hold.assert_held()
+        flags.append("valid")
+    return " ".join(flags)
+
+
 async def seen(id):
-    call, flags = calls[id], []
-    for hold in call.holds[-1:]:
-        flags = [name for name in ("stopping", "signal") if getattr(hold, name).is_set()]
-        with suppress(lockstep.LockLostError):
-            hold.assert_held()
-            flags.append("valid")
+    call = calls[id]
     return {
         "tokens": [hold.token for hold in call.holds],
-        "flags": " ".join(flags),
+        "flags": "".join(map(flags_of, call.holds[-1:])),
         "outcome": call.task.result() if call.task.done() else "pending",
         "jobs": call.jobs,
         "ended": call.ended,
@@ -170,6 +222,45 @@ async def cancel(id):
 
 async def commit(id, key, value, remove):
     return await outcome_of(run(calls[id].holds[-1].commit, {key: value}, delete=[remove]))
+
+
+async def recipe(id, client, how, name, options):
+    recipes[id] = Recipe(clients[client], how, name, **options)
+
+
+async def turns(id):
+    call = recipes[id]
+    outcome = call.task.result() if call.task.done() else "pending"
+    return {
+        "turns": [
+            turn.facts | {"flags": "ended" if turn.has_ended else flags_of(turn.hold)}
+            for turn in call.turns
+        ],
+        "outcome": "ok" if outcome == "cancelled" else outcome,
+    }
+
+
+async def end(id, ending, subject):
+    for turn in recipes[id].turns:
+        if subject in (None, turn.facts["subject"]):
+            turn.ending = turn.ending or ending
+
+
+async def cancelRecipe(id):
+    if IS_ASYNC:
+        recipes[id].task.cancel()
+    else:  # Only the main thread can be interrupted. The client's own tests do that.
+        recipes[id].closing = asyncio.create_task(run(recipes[id].client.close))
+
+
+async def instances(client, name):
+    return [each._asdict() for each in await run(clients[client].instances, name)]
+
+
+async def watchedInstances(client, name):
+    if client not in groups:
+        groups[client] = await run(clients[client].watch_instances, name)
+    return [each._asdict() for each in groups[client].value]
 
 
 async def get(client, key):

@@ -15,6 +15,8 @@ from ._errors import (
 from ._keys import Entry
 from ._reads import Leader
 from ._threads import Client, Config, Hold, Lock, Signal, connect
+from ._work.job import Run
+from ._work.plan import Instance
 
 __all__ = [
     "Client",
@@ -24,11 +26,13 @@ __all__ = [
     "ConflictError",
     "Entry",
     "Hold",
+    "Instance",
     "Leader",
     "Lock",
     "LockBusyError",
     "LockLostError",
     "RefusedError",
+    "Run",
     "Signal",
     "Status",
     "UnknownOutcomeError",

@@ -16,6 +16,7 @@ from ._errors import ClientError, RefusedError
 from ._etcd import RANGE, Message, prefix_range
 from ._log import log
 from ._native import Latch, Outcome, in_background, on_this_loop
+from ._session import SILENCE
 from ._tenure import process
 
 T = TypeVar("T")
@@ -102,7 +103,10 @@ class BaseConfig(Generic[T]):
         self._follower().close()
 
     def _read(self) -> Outcome[Answer]:
-        return self._client._call(lambda connection: connection.call(RANGE, self._range))
+        return self._client._call(self._fetch)
+
+    async def _fetch(self, connection: Connection) -> Answer:
+        return await connection.call(RANGE, self._range)
 
     def _start(self, first: Answer) -> None:
         """Raises what `parse` raises: there is no good value to keep yet."""
@@ -136,13 +140,15 @@ class BaseConfig(Generic[T]):
         follower.closed.listen(on_this_loop(task.cancel))
         while True:
             try:
-                await self._watch(follower, answer or await connection.call(RANGE, self._range))
+                while await self._watch(follower, answer or await self._fetch(connection)):
+                    answer = None
             except ClientError as error:
                 follower.failure = error
             follower.connected, answer = False, None
             await asyncio.sleep(RETRY_AFTER if follower.failure else PAUSE)
 
-    async def _watch(self, follower: Follower, answer: Answer) -> None:
+    async def _watch(self, follower: Follower, answer: Answer) -> bool:
+        """Returns True if only the watch was silent, while the member still answers."""
         keys, revision = self._keys_in(answer), answer.reply.header.revision
         replies = asyncio.Queue[Message | Failure]()
         if keys != self._keys:
@@ -161,8 +167,9 @@ class BaseConfig(Generic[T]):
                     await in_background(
                         partial(self._publish, follower, keys, revision)
                     ).wait_async()
-        if reply.why and not answer.session.failure:
+        if reply is not SILENCE and reply.why and not answer.session.failure:
             raise RefusedError(reply.why)
+        return reply is SILENCE
 
     def _publish(self, follower: Follower, keys: Keys, revision: int) -> None:
         try:

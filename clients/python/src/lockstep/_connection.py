@@ -21,8 +21,8 @@ T = TypeVar("T")
 ATTEMPT = 2.0
 PAUSE = 0.25
 PROBE_AFTER = 1.0
-# A proxy may route the watches to another member than the probes. Its silence costs at most this.
-WATCH_MAX = 30.0
+# A proxy may route the watches to another member than the probes. Its silence costs twice this.
+CHECK_WATCHES_EVERY = 15.0
 TXNS_MAX, CALLS_MAX = 64, 16
 # `lockstep bootstrap` and a restore start above this. A cluster that started empty does not.
 RAISED_REVISION_MIN = 2**32
@@ -46,7 +46,7 @@ class Answer(NamedTuple):
             for watched in [within] if within else [{"key": key} for key in keys]:
                 watch = self.session.watch(watched, self.reply.header.revision, receive)
                 watches.enter_context(watch)
-            outcome = await changed.within(min(until - monotonic(), WATCH_MAX))
+            outcome = await changed.within(until - monotonic())
         if isinstance(outcome, Failure) and outcome is not SILENCE:
             await asyncio.sleep(min(until - monotonic(), PAUSE))
 
@@ -58,6 +58,8 @@ class Connection:
         self.proven: Session | None = None
         # A member has answered, and no attempt has failed since.
         self.is_connected = False
+        # Each starts a lease's renewal, or returns False if that lease is not being renewed.
+        self.renewals: set[Callable[[], bool]] = set()
         self._session: Session | None = None
         self._endpoints = cycle([Endpoint(url, settings.tls) for url in settings.urls])
         # Each method has its own limit, so that renewals do not queue behind new locks.
@@ -69,6 +71,7 @@ class Connection:
         self._answered_at = self._connect_at = 0.0
         self._revision = 0
         self.spawn(self._probe_for_watches())
+        self.spawn(self._check_watches())
 
     def spawn(self, work: Coroutine[Any, Any, T]) -> asyncio.Task[T]:
         task = asyncio.create_task(work)
@@ -114,6 +117,7 @@ class Connection:
                     if method in (TXN, RANGE) and not isinstance(reply, Failure):
                         reply = self._objection(session, reply.header.revision, least) or reply
                     if not isinstance(reply, Failure):
+                        session.revision = max(session.revision, reply.header.revision)
                         self._answered(session)
                         return Answer(reply, sent_at, session)
                     if not reply.had_no_effect:
@@ -143,8 +147,7 @@ class Connection:
         """An idle client would notice neither an outage nor its end."""
         while True:
             if not self.is_connected or monotonic() - self._answered_at >= PROBE_AFTER:
-                with suppress(ClientError):
-                    await self.probe()
+                await self._probe_idle()
             await asyncio.sleep(PROBE_AFTER)
 
     async def close(self) -> None:
@@ -191,8 +194,19 @@ class Connection:
             await asyncio.sleep(PROBE_AFTER)
             is_quiet = monotonic() - self._answered_at >= PROBE_AFTER
             if is_quiet and self._session and self._session.watches:
-                with suppress(ClientError):
-                    await self.probe()
+                await self._probe_idle()
+
+    async def _probe_idle(self) -> None:
+        """An early renewal shows as well as a probe whether the member answers."""
+        if not any(renew() for renew in self.renewals):
+            with suppress(ClientError):
+                await self.probe()
+
+    async def _check_watches(self) -> None:
+        while True:
+            await asyncio.sleep(CHECK_WATCHES_EVERY)
+            if self._session:
+                self._session.check_watches()
 
     def _objection(self, session: Session, revision: int, least: int) -> Failure | None:
         self._revision = max(self._revision, revision)

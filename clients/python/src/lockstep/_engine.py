@@ -201,6 +201,8 @@ class Engines:
     def __init__(self, settings: Settings) -> None:
         self.settings = settings
         self.is_closed = False
+        # For jobs and groups, which may have no hold that a close would stop.
+        self.closed = Latch()
         self._engines: dict[object, Engine] = {}
 
     def current(self) -> Engine:
@@ -215,4 +217,5 @@ class Engines:
 
     def close(self) -> None:
         self.is_closed = True
+        self.closed.set()
         self.current().close()

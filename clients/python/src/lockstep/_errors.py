@@ -59,6 +59,10 @@ class RefusedError(ClientError):
     """The cluster refused the request: a wrong secret, no permission, no space."""
 
 
+def is_no_space(error: Exception) -> bool:
+    return isinstance(error, RefusedError) and "database space exceeded" in str(error)
+
+
 class ConflictError(ClientError):
     """The key did not have the revision that a write expected. Nothing was written."""
 

@@ -34,14 +34,14 @@ SCHEMA = {
     "uint32 keys_per_lease 5",
     "WatchCreate": "bytes key 1, bytes range_end 2, int64 start_revision 3, int64 watch_id 7",
     "WatchCancel": "int64 watch_id 1",
-    "Watch": "WatchCreate create 1, WatchCancel cancel 2",
+    "Watch": "WatchCreate create 1, WatchCancel cancel 2, WatchCancel progress 3",
     "Event": "bool deleted 1, KeyValue kv 2",
-    "WatchReply": "int64 watch_id 2, bool created 3, bool canceled 4, string cancel_reason 6,"
-    "repeated Event events 11",
+    "WatchReply": "Header header 1, int64 watch_id 2, bool created 3, bool canceled 4,"
+    "string cancel_reason 6, repeated Event events 11",
     "Grant": "int64 ttl 1",
     "Lease": "int64 id 1, bool keys 2",
-    "LeaseReply": "int64 id 2, int64 ttl 3",
-    "TimeToLiveReply": "repeated bytes keys 5",
+    "LeaseReply": "Header header 1, int64 id 2, int64 ttl 3",
+    "TimeToLiveReply": "Header header 1, repeated bytes keys 5",
 }
 # How the JSON gateway's names differ, by message or by field.
 JSON_NAMES = {"Operation": "request_{}", "Result": "response_{}", "Watch": "{}_request"}

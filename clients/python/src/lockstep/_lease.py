@@ -95,6 +95,7 @@ class Lease:
         self._sweeps.append(self._connection.spawn(self._sweep(keys, may_return)))
 
     async def run(self) -> None:
+        self._connection.renewals.add(self._renew_early)
         while self.users or not (self.is_retired or monotonic() >= self._used_at + IDLE_MAX):
             due_in = self.sent_at + self._window * RENEWAL_SHARE - monotonic()
             if due_in <= 0 and self.id:
@@ -102,6 +103,7 @@ class Lease:
             self._wake = Reply()
             await self._wake.within(min(due_in, IDLE_MAX) if due_in > 0 else IDLE_MAX)
         self.is_retired = True
+        self._connection.renewals.discard(self._renew_early)
         for task in filter(None, [self._renewal, *self._sweeps]):
             task.cancel()
         await self._revoke()
@@ -110,6 +112,11 @@ class Lease:
         self._wake.settle(None)
         for listener in list(self.listeners):
             listener()
+
+    def _renew_early(self) -> bool:
+        if is_renewed := bool(self.id and self.listeners and not self.is_gone):
+            self._start_renewal()
+        return is_renewed
 
     def _start_renewal(self) -> None:
         if self._renewal is None or self._renewal.done():

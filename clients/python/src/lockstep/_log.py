@@ -8,6 +8,7 @@ from collections.abc import Callable
 from contextlib import suppress
 from contextvars import ContextVar
 from functools import partial
+from typing import Any
 
 from ._native import Latch, in_background
 
@@ -31,10 +32,12 @@ def is_wanted(level: int) -> bool:
     return logger.isEnabledFor(level) and (level >= logging.ERROR or logger.hasHandlers())
 
 
-def log(level: int, event: str, message: str, *args: object, **facts: object) -> None:
+def log(
+    level: int, event: str, message: str, *args: object, error: Any = None, **facts: object
+) -> None:
     if is_wanted(level):
-        extra = {f"lockstep_{name}": value for name, value in facts.items()}
-        logger.log(level, message, *args, extra={"lockstep_event": event, **extra}, stacklevel=2)
+        extra = {f"lockstep_{name}": value for name, value in {"event": event, **facts}.items()}
+        logger.log(level, message, *args, exc_info=error, extra=extra, stacklevel=2)
 
 
 def log_later(level: int, event: str, message: str, *args: object, **facts: object) -> None:

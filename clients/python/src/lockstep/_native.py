@@ -7,8 +7,8 @@ import asyncio
 import os
 import sys
 import threading
-from collections.abc import Callable
-from contextlib import suppress
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager, suppress
 from contextvars import copy_context
 from importlib import import_module
 from math import inf
@@ -101,6 +101,15 @@ class Latch:
         self._listeners[listener] = True
         if self.is_set and self.forget(listener):
             listener()
+
+    @contextmanager
+    def calling(self, listener: Callable[[], object]) -> Iterator[None]:
+        """Listens for the length of a block."""
+        try:
+            self.listen(listener)
+            yield
+        finally:
+            self.forget(listener)
 
     def forget(self, listener: Callable[[], object]) -> bool:
         return self._listeners.pop(listener, False)

@@ -39,6 +39,8 @@ class Session:
         # 0 if contenders must not share a lease.
         self.keys_per_lease = 0
         self.watches: dict[int, Receiver] = {}
+        # The newest revisions in an answer, on the watch stream, and at the last check of that.
+        self.revision = self._watched = self._checked = 0
         self._channel: Channel | Gateway | None = None
         self._pipeline = self._watch_stream = 0
         self._ids = count(1)
@@ -122,6 +124,17 @@ class Session:
                 cancel = {"cancel": {"watch_id": number}}
                 self._channel.write(self._watch_stream, WATCH.encode(cancel))
 
+    def check_watches(self) -> None:
+        """Ends them with `SILENCE` if their stream has not caught up since the last check."""
+        if not (self._channel and self.watches):
+            self._checked = 0
+        elif self._watched < self._checked:
+            self._checked = 0
+            self._end_watches(SILENCE)
+        elif self._watched < self.revision:
+            self._checked = self.revision
+            self._channel.write(self._watch_stream, WATCH.encode({"progress": {}}))
+
     def fail(self, failure: Failure) -> None:
         """Ends both streams. Other calls may still be answered until `close`."""
         if self.failure:
@@ -130,11 +143,9 @@ class Session:
         self.failure = Failure(failure.why, is_unsent=False)
         if self._channel:
             self._channel.cancel(self._pipeline)
-            self._channel.cancel(self._watch_stream)
         for reply in (*self._waiting, *self._pipelined.values()):
             reply.settle(self.failure)
-        while self.watches:
-            self.watches.popitem()[1](self.failure)
+        self._end_watches(self.failure)
         self._on_failure(self, failure.why)
 
     async def close_when_idle(self) -> None:
@@ -149,6 +160,14 @@ class Session:
     def close(self) -> None:
         if self._channel:
             self._channel.close("the client left this member")
+
+    def _end_watches(self, failure: Failure) -> None:
+        if self._channel:
+            self._channel.cancel(self._watch_stream)
+        self._watch_stream = 0
+        self._creating.clear()
+        while self.watches:
+            self.watches.popitem()[1](failure)
 
     def _use_gateway(self) -> None:
         """Only for this session: a balancer without members may also answer in HTTP/1.1."""
@@ -186,6 +205,7 @@ class Session:
     def _on_watch(self, message: Message | Failure) -> None:
         if isinstance(message, Failure):
             return self.fail(message)
+        self._watched = max(self._watched, message.header.revision)
         number = self._creating.popleft() if message.created else message.watch_id
         if message.canceled:
             if receive := self.watches.pop(number, None):

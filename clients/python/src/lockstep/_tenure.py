@@ -22,7 +22,7 @@ from ._callers import Caller, this_thread
 from ._clock import monotonic
 from ._connection import Connection
 from ._contender import Contender
-from ._errors import ClientClosedError, LockLostError, Reason, RefusedError
+from ._errors import ClientClosedError, LockLostError, Reason, RefusedError, is_no_space
 from ._etcd import TXN, Fields, created_at
 from ._finished import Start
 from ._lease import Lease, Leases
@@ -153,6 +153,9 @@ class Tenure:
             self._move(State.RELEASED if is_done else State.SIGNALLED, "released")
         return self.why(State.LOST)
 
+    def is_stopping(self) -> bool:
+        return bool(self.check() or self._moves)
+
     def ask_to_stop(self, reason: Reason) -> None:
         self._move(State.SIGNALLED if self._is_term else State.FINISHING, reason)
 
@@ -262,7 +265,7 @@ class Tenure:
                 if await self._contender.acquire(self.since + self.claim.wait):
                     return
             except RefusedError as error:
-                if not (self._is_term and "database space exceeded" in str(error)):
+                if not (self._is_term and is_no_space(error)):
                     raise
                 if not was_full:
                     _log.cannot_campaign(_log.log_later, self.claim.name, error)

@@ -1,16 +1,18 @@
 """The blocking interface, for threads and greenlets."""
 
 import inspect
+import threading
 from collections.abc import AsyncGenerator, Callable, Generator, Iterable, Iterator, Mapping
-from contextlib import AbstractAsyncContextManager, AbstractContextManager
+from contextlib import AbstractAsyncContextManager, AbstractContextManager, suppress
 from functools import partial, wraps
 from typing import Any, Self, TypeVar, cast
+from zoneinfo import ZoneInfo
 
 from . import aio
 from ._arguments import Claim, bytes_of, names_of, permits_of, text
 from ._base import BaseClient, BaseHold, BaseSignal, ends_lead
 from ._blocks import BaseLock, guarded
-from ._callers import this_task, this_thread
+from ._callers import Caller, this_task, this_thread
 from ._config import NO_INITIAL, BaseConfig
 from ._connection import Connection
 from ._errors import ClientClosedError, LockBusyError, UnreachableError
@@ -19,6 +21,12 @@ from ._keys import Entries, Entry, Write, read_entries, read_entry
 from ._native import Latch, can_block
 from ._reads import Leader, candidate_in, oldest, read_leader
 from ._tenure import RELEASE_MAX, State, Tenure
+from ._work.group import Group
+from ._work.host import Host, Recipe
+from ._work.job import Job, Run
+from ._work.plan import Instances, View, prefix_of, read_view
+from ._work.record import Missed, Rules
+from ._work.schedule import schedule_of
 
 T = TypeVar("T")
 F = TypeVar("F", bound=Callable[..., Any])
@@ -165,6 +173,46 @@ def yields(function: object) -> bool:
     return inspect.isgeneratorfunction(function) or inspect.isasyncgenfunction(function)
 
 
+class Threads(Host):
+    def _check(self, work: object) -> None:
+        if not callable(work) or inspect.iscoroutinefunction(work) or yields(work):
+            raise TypeError("work must be a plain function; lockstep.aio takes an async one")
+
+    async def wait(self, latch: Latch, timeout: float | None = None) -> None:
+        latch.wait(timeout)
+
+    async def work(self, hold: Hold, subject: object) -> None:
+        finished(self._work, self._work(hold, subject))
+
+    def spawn(self, recipe: Callable[[], Recipe]) -> Latch:
+        def run() -> None:
+            try:
+                run_blocking(recipe())
+            finally:
+                ended.set()
+
+        ended = Latch()
+        threading.Thread(target=self._context.copy().run, args=[run], daemon=True).start()
+        return ended
+
+    def cancel_spawned(self) -> None:
+        """A thread cannot be cancelled."""
+
+    def _caller(self) -> Caller:
+        return this_thread()
+
+    async def _take(self, tenure: Tenure) -> Hold:
+        return Lock(self.client, lambda: tenure.claim)._wait(tenure)
+
+    async def _end(self, tenure: Tenure) -> None:
+        end(tenure)
+
+
+def run_blocking(recipe: Recipe) -> None:
+    with suppress(StopIteration):
+        recipe.send(None)
+
+
 class Config(BaseConfig[T]):
     """The keys under a prefix as one value that stays current. Leaving `with` closes it."""
 
@@ -291,6 +339,84 @@ class Client(BaseClient):
             for leader in queue:
                 if leader != last:
                     yield (last := leader)
+
+    def schedule(
+        self,
+        name: str,
+        work: Callable[[Hold, Run], object],
+        *,
+        every: float | None = None,
+        cron: str | None = None,
+        timezone: str | ZoneInfo | None = None,
+        missed: Missed = "latest",
+        attempts: int = 5,
+        backoff: float = 5,
+        ttl: float = 15,
+        margin: float | None = None,
+        owner: str | None = None,
+    ) -> None:
+        """Runs `work` for each due time, on one of all instances, until the client closes.
+
+        While the cluster is unreachable or full, it logs errors and keeps trying.
+
+        Args:
+            name: The job.
+            work: Gets the hold and the run. A return finishes the run. To leave the run to
+                another instance when `hold.stopping` fires, raise an exception.
+            every: The job is due at each multiple of these seconds since 1970.
+            cron: In place of `every`: minute, hour, day, month and weekday, as in a crontab.
+            timezone: That of `cron`, such as `Europe/Berlin` or `UTC`.
+            missed: Which times run that an outage or a long run has missed.
+            attempts: How often the work may fail for one due time.
+            backoff: Seconds to pause after the first failure. They double, up to ten minutes.
+            ttl: As in `lock`.
+            margin: As in `lock`.
+            owner: As in `lock`.
+        """
+        host = Threads(self, "job", Claim([name], owner, ttl, margin, None), work)
+        rules = Rules(schedule_of(every, cron, timezone), missed, attempts, backoff)
+        run_blocking(Job(host, rules).run())
+
+    def share(
+        self,
+        name: str,
+        work: Callable[[Hold, int], object],
+        *,
+        partitions: int,
+        value: str = "",
+        ttl: float = 15,
+        margin: float | None = None,
+        owner: str | None = None,
+    ) -> None:
+        """Runs `work` for each partition of this instance's share, until the client closes.
+
+        While the cluster is unreachable or full, it logs errors and keeps trying.
+
+        Args:
+            name: The group.
+            work: Gets the hold and the partition, in a thread of its own. It must return when
+                `hold.stopping` fires. If it ends sooner, it is started again after a pause.
+            partitions: Their number, which all instances must agree on. The first is 0.
+            value: What this instance publishes, such as its address.
+            ttl: As in `lock`.
+            margin: As in `lock`.
+            owner: As in `lock`.
+
+        Raises:
+            RefusedError: Live instances have another number of partitions.
+        """
+        host = Threads(self, "group", Claim([name], owner, ttl, margin, None), work)
+        run_blocking(Group(host, partitions, value).run())
+
+    def instances(self, name: str) -> Instances:
+        """Returns the live instances of a group."""
+        view, _ = self._call(partial(read_view, text("name", name))).result()
+        return view.instances()
+
+    def watch_instances(self, name: str) -> Config[Instances]:
+        """Like `instances`, as a value that stays current."""
+        prefix = prefix_of(text("name", name))
+        return self.config(prefix, lambda keys: View(name, keys).instances())
 
     def get(self, key: str) -> bytes | None:
         """Returns a key's value from a linearizable read, or `None` if it does not exist."""

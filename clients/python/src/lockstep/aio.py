@@ -17,11 +17,12 @@ from collections.abc import (
 )
 from functools import partial, wraps
 from typing import Any, Self, TypeVar, cast
+from zoneinfo import ZoneInfo
 
 from ._arguments import Claim, bytes_of, names_of, permits_of, text
 from ._base import BaseClient, BaseHold, BaseSignal, ends_lead
 from ._blocks import BaseLock, guarded
-from ._callers import this_task
+from ._callers import Caller, this_task
 from ._config import NO_INITIAL, BaseConfig
 from ._connection import Connection
 from ._errors import ClientClosedError, LockBusyError, UnreachableError
@@ -31,6 +32,12 @@ from ._native import Latch, on_this_loop
 from ._reads import Leader, candidate_in, oldest, read_leader
 from ._steps import interrupted_steps, track_steps
 from ._tenure import State, Tenure, enclosing
+from ._work.group import Group
+from ._work.host import Host, Recipe
+from ._work.job import Job, Run
+from ._work.plan import Instances, View, prefix_of, read_view
+from ._work.record import Missed, Rules
+from ._work.schedule import schedule_of
 
 __all__ = ["Client", "Config", "Hold", "Lock", "Signal", "connect"]
 
@@ -213,6 +220,63 @@ async def _end(tenure: Tenure) -> None:
         tenure.report_end()
 
 
+class _Tasks(Host):
+    def __init__(self, *args: Any) -> None:
+        super().__init__(*args)
+        self._spawned: set[asyncio.Task[None]] = set()
+
+    def _check(self, work: Any) -> None:
+        """A plain function would be found out only at its first due time, and block the loop."""
+        forms = (work, inspect.unwrap(work), type(work).__call__) if callable(work) else ()
+        if not any(map(inspect.iscoroutinefunction, forms)):
+            raise TypeError("work must be an async def, or a functools.partial of one")
+
+    async def wait(self, latch: Latch, timeout: float | None = None) -> None:
+        await latch.wait_async(timeout)
+
+    async def work(self, hold: Hold, subject: object) -> None:
+        """The work has a task of its own, so that no cancellation within it can end the call."""
+
+        async def run() -> None:
+            async with asyncio.timeout(None) as scope:
+                tenure.caller, tenure.scope = this_task(), scope
+                tenure.signal.listen(
+                    on_this_loop(lambda: None if task.done() else scope.reschedule(0))
+                )
+                await self._work(hold, subject)
+
+        tenure, caller = hold._tenure, asyncio.current_task()
+        assert caller
+        before, task = caller.cancelling(), asyncio.create_task(run())
+        try:
+            await task
+        except asyncio.CancelledError as error:
+            raise RuntimeError("The work was cancelled") from error
+        finally:
+            if caller.cancelling() > before:  # Also if the work has caught the cancellation.
+                raise asyncio.CancelledError
+
+    def spawn(self, recipe: Callable[[], Recipe]) -> Latch:
+        ended, task = Latch(), asyncio.create_task(recipe(), context=self._context.copy())
+        self._spawned.add(task)
+        task.add_done_callback(self._spawned.discard)
+        task.add_done_callback(lambda _: ended.set())
+        return ended
+
+    def cancel_spawned(self) -> None:
+        for task in self._spawned:
+            task.cancel()
+
+    def _caller(self) -> Caller:
+        return this_task()
+
+    async def _take(self, tenure: Tenure) -> Hold:
+        return await Lock(self.client, lambda: tenure.claim)._wait(tenure)
+
+    async def _end(self, tenure: Tenure) -> None:
+        await _end(tenure)
+
+
 class Config(BaseConfig[T]):
     """The keys under a prefix as one value that stays current. Leaving `async with` closes it."""
 
@@ -328,6 +392,59 @@ class Client(BaseClient):
             async for leader in queue:
                 if leader != last:
                     yield (last := leader)
+
+    async def schedule(
+        self,
+        name: str,
+        work: Callable[[Hold, Run], Awaitable[object]],
+        *,
+        every: float | None = None,
+        cron: str | None = None,
+        timezone: str | ZoneInfo | None = None,
+        missed: Missed = "latest",
+        attempts: int = 5,
+        backoff: float = 5,
+        ttl: float = 15,
+        margin: float | None = None,
+        owner: str | None = None,
+    ) -> None:
+        """Runs `work` for each due time, on one of all instances, until the client closes.
+
+        `hold.signal` cancels `work`. So does a cancellation of this call, and then another instance
+        repeats the run. The arguments are those of `lockstep.Client.schedule`.
+        """
+        host = _Tasks(self, "job", Claim([name], owner, ttl, margin, None), work)
+        rules = Rules(schedule_of(every, cron, timezone), missed, attempts, backoff)
+        await Job(host, rules).run()
+
+    async def share(
+        self,
+        name: str,
+        work: Callable[[Hold, int], Awaitable[object]],
+        *,
+        partitions: int,
+        value: str = "",
+        ttl: float = 15,
+        margin: float | None = None,
+        owner: str | None = None,
+    ) -> None:
+        """Runs `work` for each partition of this instance's share, until the client closes.
+
+        Each partition has a task. `hold.signal` cancels it, and so does a cancellation of this
+        call. The arguments are those of `lockstep.Client.share`.
+        """
+        host = _Tasks(self, "group", Claim([name], owner, ttl, margin, None), work)
+        await Group(host, partitions, value).run()
+
+    async def instances(self, name: str) -> Instances:
+        """Returns the live instances of a group."""
+        view, _ = await self._call(partial(read_view, text("name", name))).result_async()
+        return view.instances()
+
+    async def watch_instances(self, name: str) -> Config[Instances]:
+        """Like `instances`, as a value that stays current."""
+        prefix = prefix_of(text("name", name))
+        return await self.config(prefix, lambda keys: View(name, keys).instances())
 
     async def get(self, key: str) -> bytes | None:
         """Returns a key's value from a linearizable read, or `None` if it does not exist."""
