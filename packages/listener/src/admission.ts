@@ -33,12 +33,12 @@ let policy: AccessPolicy | undefined;
 const open = new Map<Socket, Admitted>();
 const observers = new Set<() => void>();
 
-/** It applies to the whole process, so that no adapter can leave a port out. */
-export function enforceAccess(given: AccessPolicy): void {
+/** It applies to the whole process, so that no adapter can leave a port out. Returns its end. */
+export function enforceAccess(given: AccessPolicy): () => void {
   policy = given;
   setClusterAccess(given.cluster);
   let seen = '';
-  setInterval(() => {
+  const checks = setInterval(() => {
     const now = JSON.stringify(assumedAccess());
     if (now === seen) return;
     seen = now;
@@ -47,6 +47,11 @@ export function enforceAccess(given: AccessPolicy): void {
     }
     for (const observer of observers) observer();
   }, CHECK_MS).unref();
+  return () => {
+    clearInterval(checks);
+    policy = undefined;
+    setClusterAccess(undefined);
+  };
 }
 
 /** Calls back soon after a login or ACL has changed who administers. Returns a way to cancel. */

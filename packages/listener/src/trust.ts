@@ -84,15 +84,17 @@ export const callerOn = (socket: Socket): Caller => ({
 });
 
 /** A server that enforces no policy knows of no login. */
-let currentAccess = (): ClusterAccess => ({
+const withoutLogins = (): ClusterAccess => ({
   namesAdministrators: isRestricted,
   requiresCertificates: false,
   logins: [],
   acls: [],
 });
 
-export function setClusterAccess(source: () => ClusterAccess): void {
-  currentAccess = source;
+let currentAccess = withoutLogins;
+
+export function setClusterAccess(source: (() => ClusterAccess) | undefined): void {
+  currentAccess = source ?? withoutLogins;
 }
 
 export const clusterAccess = (): ClusterAccess => currentAccess();

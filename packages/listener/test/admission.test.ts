@@ -1,11 +1,11 @@
 import { once } from 'node:events';
 import { type AddressInfo, connect, createServer, Socket } from 'node:net';
-import { expect, it, onTestFinished } from 'vitest';
+import { afterAll, expect, it, onTestFinished } from 'vitest';
 import { admit, enforceAccess, learnTrust } from '../src/admission.ts';
 import { isTrustedSocket } from '../src/trust.ts';
 
 const logged: string[] = [];
-enforceAccess({
+const stop = enforceAccess({
   cluster: () => ({
     namesAdministrators: false,
     requiresCertificates: false,
@@ -18,6 +18,8 @@ enforceAccess({
   ]),
   onRefusal: (text) => logged.push(text),
 });
+// The policy is the process's, and other test files run in this one afterwards.
+afterAll(stop);
 
 it('admits a local client at once, and finds its user only on request', async () => {
   const server = createServer().listen(0, '127.0.0.1');
