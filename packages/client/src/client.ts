@@ -105,10 +105,11 @@ class EtcdClient implements Client {
   #closing: Promise<void> | undefined;
 
   constructor(connection: Connection, { grace }: ConnectOptions) {
+    const renewals = new Renewals(connection);
     const context: Context = {
       connection,
-      renewals: new Renewals(connection),
-      watches: new Watches(connection),
+      renewals,
+      watches: new Watches(connection, renewals),
       joins: new Limiter(JOINS_MAX),
       graceMs: checkMs('grace', grace ?? 5000, 0),
       closers: new Set(),

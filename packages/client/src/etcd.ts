@@ -109,6 +109,10 @@ export interface LeaseResponse extends LeaseRequest {
   readonly ttl: number;
 }
 
+export interface RenewalResponse extends LeaseResponse {
+  readonly header?: { readonly revision: number };
+}
+
 export interface Method<Request, Reply> {
   readonly path: string;
   readonly encode: (request: Request) => Uint8Array;
@@ -174,7 +178,11 @@ export const GRANT = method<LeaseRequest & { ttl: number }, LeaseResponse>(
   wire.LeaseResponse,
 );
 export const REVOKE = leaseMethod('Revoke');
-export const KEEP_ALIVE = leaseMethod('KeepAlive');
+export const KEEP_ALIVE = method<LeaseRequest, RenewalResponse>(
+  'Lease/LeaseKeepAlive',
+  wire.LeaseRequest,
+  wire.RenewalResponse,
+);
 export const TIME_TO_LIVE = leaseMethod('TimeToLive');
 export const MEMBERS = method<{ linearizable: true }, object>(
   'Cluster/MemberList',

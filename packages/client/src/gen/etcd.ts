@@ -158,6 +158,12 @@ export interface LeaseResponse {
   readonly ttl?: number | undefined;
 }
 
+export interface RenewalResponse {
+  readonly header?: Header | undefined;
+  readonly id?: bigint | undefined;
+  readonly ttl?: number | undefined;
+}
+
 export interface MembersRequest {
   readonly linearizable?: boolean | undefined;
 }
@@ -1810,6 +1816,74 @@ export const LeaseResponse: MessageFns<LeaseResponse> = {
       while (reader.pos < end) {
         const tag = reader.uint32();
         switch (tag >>> 3) {
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.id = reader.int64() as bigint;
+            continue;
+          }
+          case 3: {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.ttl = scalars.readNumber(reader, "int64");
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseRenewalResponse(): RenewalResponse {
+  return { header: undefined, id: 0n, ttl: 0 };
+}
+
+export const RenewalResponse: MessageFns<RenewalResponse> = {
+  encode(message: RenewalResponse, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.header !== undefined) {
+      Header.encode(message.header, writer.uint32(10).fork()).join();
+    }
+    if (message.id !== undefined && message.id !== 0n) {
+      writer.uint32(16).int64(message.id);
+    }
+    if (message.ttl !== undefined && message.ttl !== 0) {
+      scalars.writeNumber(writer.uint32(24), "int64", message.ttl);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): RenewalResponse {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseRenewalResponse() as any;
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.header = Header.decode(reader, reader.uint32());
+            continue;
+          }
           case 2: {
             if (tag !== 16) {
               break;

@@ -60,6 +60,10 @@ export class Lease implements Renewable {
     return this.safeUntil > clock.now();
   }
 
+  get isInUse(): boolean {
+    return this.#listeners.size > 0;
+  }
+
   get patienceMs(): number {
     return Math.min(this.#windowMs / 5, ATTEMPT_MS);
   }

@@ -1,7 +1,7 @@
 import { clock } from '../async/clock.ts';
 import type { Connection } from '../connection/connection.ts';
 import { SILENCE } from '../connection/failure.ts';
-import { KEEP_ALIVE, type LeaseRequest, type LeaseResponse } from '../etcd.ts';
+import { KEEP_ALIVE, type LeaseRequest, type RenewalResponse } from '../etcd.ts';
 import { FailoverStream } from './failover-stream.ts';
 
 const CHECK_INTERVAL_MS = 100;
@@ -9,6 +9,8 @@ const BACKLOG_MAX = 500;
 
 export interface Renewable {
   readonly id: bigint;
+  /** A holder or a waiter wants it renewed. */
+  readonly isInUse: boolean;
   /** How long to wait for a member's reply before the renewal goes to the next member. */
   readonly patienceMs: number;
   /** The renewal that was sent at `sentAt` was answered. A TTL of 0 means the lease is gone. */
@@ -17,8 +19,10 @@ export interface Renewable {
 
 /** Sends the renewals of all leases on one stream, and repeats unanswered ones after a failover. */
 export class Renewals {
+  /** The cluster's revision in the last answer. */
+  revision = 0;
   readonly #connection: Connection;
-  readonly #stream: FailoverStream<LeaseRequest, LeaseResponse>;
+  readonly #stream: FailoverStream<LeaseRequest, RenewalResponse>;
   readonly #leases = new Set<Renewable>();
   readonly #unanswered = new Map<bigint, Renewable>();
   /** Send times on the current stream. A lease has at most one request on each stream. */
@@ -53,11 +57,9 @@ export class Renewals {
     this.#send(lease.id);
   }
 
-  /** Renews some lease early, which shows as well as a probe whether the member answers. */
-  renewAny(): boolean {
-    const [lease] = this.#leases;
-    if (lease !== undefined) this.renew(lease);
-    return lease !== undefined;
+  get leaseInUse(): Renewable | undefined {
+    for (const lease of this.#leases) if (lease.isInUse) return lease;
+    return undefined;
   }
 
   forget(lease: Renewable): void {
@@ -78,12 +80,13 @@ export class Renewals {
   }
 
   /** A late reply on an earlier stream is still valid, timed from its request on that stream. */
-  #opened(): (reply: LeaseResponse) => void {
+  #opened(): (reply: RenewalResponse) => void {
     const sendTimes = new Map<bigint, number>();
     this.#sentAt = sendTimes;
     this.#silentSince = clock.now();
     for (const id of this.#unanswered.keys()) this.#send(id);
-    return ({ id, ttl }) => {
+    return ({ header, id, ttl }) => {
+      this.revision = header?.revision ?? 0;
       const [sentAt, lease] = [sendTimes.get(id), this.#unanswered.get(id)];
       sendTimes.delete(id);
       if (sendTimes === this.#sentAt) this.#silentSince = clock.now();

@@ -10,6 +10,7 @@ import {
   type WatchResponse,
 } from '../etcd.ts';
 import { FailoverStream } from './failover-stream.ts';
+import type { Renewals } from './renewals.ts';
 
 const CHECK_INTERVAL_MS = 2000;
 /** The watch id of a reply that is about all watches of the stream. */
@@ -40,6 +41,7 @@ interface Entry {
 /** All watches of a client, on one stream. After a failover each resumes where it was. */
 export class Watches {
   readonly #connection: Connection;
+  readonly #renewals: Renewals;
   readonly #stream: FailoverStream<WatchRequest, WatchResponse>;
   readonly #entries = new Map<number, Entry>();
   /** Ids in the order of their create requests, because a refusal does not name its watch. */
@@ -47,9 +49,12 @@ export class Watches {
   #lastId = 0;
   #checks: NodeJS.Timeout | undefined;
   #isProbing = false;
+  /** The renewals' revision at the last request for progress. */
+  #askedAt = 0;
 
-  constructor(connection: Connection) {
+  constructor(connection: Connection, renewals: Renewals) {
     this.#connection = connection;
+    this.#renewals = renewals;
     this.#stream = new FailoverStream(connection, WATCH, () => this.#opened());
   }
 
@@ -126,11 +131,18 @@ export class Watches {
       return;
     }
     // The reply advances idle watches, which then resume without a scan of old history.
-    this.#stream.write({ progress: {} });
+    const { leaseInUse, revision } = this.#renewals;
+    if (leaseInUse === undefined || revision !== this.#askedAt)
+      this.#stream.write({ progress: {} });
+    this.#askedAt = revision;
     if (this.#isProbing || clock.now() - this.#connection.answeredAt < CHECK_INTERVAL_MS / 2) {
       return;
     }
-    // A dead member looks like an idle watch. A failed probe also fails this stream over.
+    // A dead member looks like an idle watch. A failed renewal or probe also fails this stream over.
+    if (leaseInUse !== undefined) {
+      this.#renewals.renew(leaseInUse);
+      return;
+    }
     this.#isProbing = true;
     const done = (): void => {
       this.#isProbing = false;
