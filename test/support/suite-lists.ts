@@ -91,6 +91,7 @@ export const LONG_ONLY: readonly string[] = inTest(
   'chaos/history/gaps',
   'chaos/large-requests',
   'chaos/node/node',
+  'chaos/work/work',
   'interop/backup-damage',
   'interop/consul/balancer',
   'interop/consul/bridge',

@@ -18,7 +18,14 @@ const directory = mkdtempSync(join(tmpdir(), 'lockstep-client-'));
 symlinkSync(join(ROOT, 'node_modules'), join(directory, 'node_modules'));
 const started: ChildProcess[] = [];
 
-const PAGES = ['leader-election', 'locks', 'run-once', 'shared-configuration', 'shutting-down']
+const PAGES = [
+  'leader-election',
+  'locks',
+  'scheduled-jobs',
+  'shared-configuration',
+  'shared-work',
+  'shutting-down',
+]
   .map((name) => `docs/guides/${name}.md`)
   .concat('packages/client/README.md')
   .map(readManual)
@@ -78,13 +85,24 @@ describe('the docs', () => {
     expect(run.output).toMatch(/^Holding token \d+\n$/);
   });
 
-  it('run a job once', async () => {
-    const runs = [node('report.mjs', '2030-01-02'), node('report.mjs', '2030-01-02')];
-    expect(await Promise.all(runs.map(({ exit }) => exit))).toEqual([0, 0]);
-    expect(runs.map(({ output }) => output).sort()).toEqual([
-      '2030-01-02 is already done\n',
-      'wrote the report for 2030-01-02\n',
-    ]);
+  it('run a job once for each time', async () => {
+    const runs = [node('report.mjs'), node('report.mjs')];
+    const times = () => runs.flatMap(({ output }) => output.match(/for \S+/g) ?? []);
+    await until(() => times().length >= 2, 120_000);
+    for (const { child } of runs) child.kill('SIGTERM');
+    await Promise.all(runs.map(({ exit }) => exit));
+    expect(times()).toEqual([...new Set(times())]);
+  });
+
+  it('share partitions, and list who has them', async () => {
+    const [roster, ann] = [node('roster.mjs'), node('consumer.mjs', 'ann')];
+    await ann.prints(/(took.*\n){8}/);
+    const bob = node('consumer.mjs', 'bob');
+    await Promise.all([roster.prints(/ann: 0,1,2,3; bob: 4,5,6,7/), bob.prints(/(took.*\n){4}/)]);
+    ann.child.kill('SIGTERM');
+    expect(await ann.exit, ann.output).toBe(0);
+    expect(ann.output).toMatch(/^(took.*\n){8}(gave up [4-7]\n){4}(gave up [0-3]\n){4}$/);
+    await bob.prints(/^(took.*\n){8}$/);
   });
 
   it('finish their work on SIGTERM', async () => {
@@ -101,21 +119,23 @@ describe('the docs', () => {
     const endpoints = cluster.members.map(({ ports }) => `127.0.0.1:${ports.etcd}`);
     const run = (...args: string[]) =>
       start('env', `ENDPOINTS=${endpoints}`, process.execPath, ...args);
-    const lasting = ['candidate', 'observer', 'service', 'worker'].map((name) =>
+    const lasting = ['candidate', 'observer', 'service', 'worker', 'report'].map((name) =>
       run(`${name}.mjs`, 'ann'),
     );
-    const [ann, observer, service, worker] = lasting;
+    const [ann, observer, service, worker, report] = lasting;
     await Promise.all(lasting.map((one) => one.prints(/./)));
     let round = 0;
     for (const signal of ['SIGTERM', 'SIGKILL'] as const) {
       for (const victim of cluster.members) {
-        const report = run('report.mjs', `2030-01-0${++round}`);
+        round += 1;
         await victim.stop(signal);
         worker.output = '';
-        for (const short of [report, run('resize.mjs', '0', `${round}`), run('order.mjs')]) {
+        report.output = '';
+        for (const short of [run('resize.mjs', '0', `${round}`), run('order.mjs')]) {
           expect(await short.exit, short.output).toBe(0);
         }
         await Promise.all([service.prints(new RegExp(`0 to ${round}`)), worker.prints(/paying/)]);
+        await report.prints(/wrote/);
         victim.start();
         await cluster.allHealthy();
       }

@@ -6,6 +6,7 @@ export type * from './backup/api.ts';
 export type * from './changes/api.ts';
 export type * from './history/api.ts';
 export type * from './tenants/api.ts';
+export type * from './work/api.ts';
 
 /** The body of every answer with a status of 400 or above. */
 export interface ApiFailure {

@@ -32,3 +32,4 @@ export * from './status.ts';
 export { tenantFindingsRoute, tenantMetrics } from './tenants/monitoring.ts';
 export { tenantRoutes } from './tenants/routes.ts';
 export { WaitMonitor } from './waits/wait-monitor.ts';
+export { WorkMonitor } from './work/work-monitor.ts';

@@ -127,3 +127,10 @@ export function searchFor(typed: string): (texts: readonly (string | undefined)[
     return parts.every((names) => names.some((name) => folded.some((one) => one.includes(name))));
   };
 }
+
+/** Ascending numbers as in `0-3, 7, 9-10`. */
+export function rangesText(numbers: readonly number[]): string {
+  const firsts = numbers.filter((one, at) => one - 1 !== numbers[at - 1]);
+  const lasts = numbers.filter((one, at) => one + 1 !== numbers[at + 1]);
+  return firsts.map((one, at) => (one === lasts[at] ? one : `${one}-${lasts[at]}`)).join(', ');
+}

@@ -33,6 +33,7 @@ const BENCHMARKS: Readonly<Record<string, Benchmark>> = {
     preset: ['--language', 'java', '--warm-up', '15'],
   },
   node: { script: './node/main.ts', summary: '@lockstep/node beside hashicorp/raft' },
+  partitions: { script: './partitions.ts', summary: "A group's balance after a join and an exit" },
   count: { script: './count/main.ts', summary: 'Instructions for each lock cycle' },
   neighbours: { script: './neighbours/main.ts', summary: 'A quiet client beside a careless one' },
   scheduler: {

@@ -1,4 +1,4 @@
-import { type EtcdServerHandle, startEtcdServer } from '@lockstep/adapter-etcd';
+import { type EtcdServerHandle, etcdAdapter, startEtcdServer } from '@lockstep/adapter-etcd';
 import {
   ClusterMonitor,
   clusterMetrics,
@@ -8,6 +8,7 @@ import {
   Metrics,
   protocolMetrics,
   tenantMetrics,
+  WorkMonitor,
 } from '@lockstep/admin';
 import type { Replica } from '@lockstep/replica';
 import { nodeClock, nodeRandom, nodeScheduler } from 'lockstep/dist/member/node-ports.js';
@@ -57,6 +58,7 @@ async function scrapeAdminPort(replica: Replica): Promise<string> {
     ...protocolMetrics(replica, []),
     ...clusterMetrics(monitor, '.'),
     ...lockMetrics(new LockMonitor(replica, [])),
+    ...new WorkMonitor(replica, etcdAdapter.keys![0]!, nodeClock).metrics(),
   ]);
   return metrics.text().finally(() => monitor.close());
 }

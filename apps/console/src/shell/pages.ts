@@ -6,6 +6,7 @@ import { KeysPage } from '../pages/keys/keys-page.tsx';
 import { LocksPage } from '../pages/locks/locks-page.tsx';
 import { SessionsPage } from '../pages/sessions/sessions-page.tsx';
 import { TenantsPage } from '../pages/tenants/tenants-page.tsx';
+import { WorkPage } from '../pages/work/work-page.tsx';
 import type { IconName } from '../widgets/icon.tsx';
 
 export interface Page {
@@ -24,4 +25,5 @@ export const PAGES: readonly Page[] = [
   { id: 'events', title: 'Events', icon: 'pulse', Content: EventsPage },
   { id: 'clients', title: 'Clients', icon: 'client', Content: ClientsPage },
   { id: 'tenants', title: 'Tenants', icon: 'tenant', Content: TenantsPage },
+  { id: 'jobs', title: 'Jobs', icon: 'play', Content: WorkPage },
 ];

@@ -1,3 +1,4 @@
+import { etcdAdapter } from '@lockstep/adapter-etcd';
 import {
   type AdminOptions,
   backupRoute,
@@ -20,6 +21,7 @@ import {
   tenantRoutes,
   usageRoute,
   WaitMonitor,
+  WorkMonitor,
 } from '@lockstep/admin';
 import { isAdminDataOpen, RefusalLog } from '@lockstep/listener';
 import type { Closable } from '../member/shutdown.ts';
@@ -111,6 +113,9 @@ export function adminContents(
     served.find(({ adapter }) => adapter.name === protocol)?.open?.awaitedLocks?.(),
   );
   member.monitor.addCheck(() => longHolds.tick());
+  const work = new WorkMonitor(replica, etcdAdapter.keys![0]!, ADAPTER_PORTS.clock);
+  member.monitor.addCheck(() => work.tick());
+  metrics.include(work.metrics());
   if (clients)
     clients.ownWaiters = () =>
       served.map(({ adapter, open }) => [adapter.name, open?.unqueuedWaiters?.()]);
@@ -138,6 +143,7 @@ export function adminContents(
         unconfined: () => unconfinedProtocols(adapters, settings, replica.state),
       }),
       tenantFindingsRoute(replica, ADAPTER_PORTS.clock),
+      work.route,
       member.history,
       ...member.history.changeRoutes,
       ...lockRoutes(monitor, waits),

@@ -8,8 +8,6 @@ import type { PortFlags } from '../commands/locks/hold/ports.ts';
 import { type OutputFlags, outputOption, redisOption } from './shared-flags.ts';
 import { durationOf } from './values.ts';
 
-const USAGE = 'write lockstep elect [options] NAME -- COMMAND';
-
 export const isEtcdTtl = (ms: number): boolean => ms >= ETCD_TTL_MS.min && ms <= ETCD_TTL_MS.max;
 
 export const BOTH_LOCKS =
@@ -54,10 +52,7 @@ ${BOTH_LOCKS}`,
     .option('--value <text>', 'What observers see as the leader. Default: hostname:pid.')
     .option('--once', 'Exit with 76 after losing the leadership, instead of campaigning again.')
     .action(async (name: string, command: string[], flags: ElectFlags, self: Command) => {
-      const words = command[0] === '--' ? command.slice(1) : command;
-      if (!words[0] || (words === command && words[0].startsWith('-'))) {
-        throw new LockstepError('INVALID_OPTION', 'command', `'${words[0] ?? ''}'`, USAGE);
-      }
+      const words = commandWords(command, 'elect');
       const { runElected } = await import('../commands/locks/elect.ts');
       process.exit(
         await runElected(checkedName(name), words, { ...flags, sources: sourcesOf(self) }),
@@ -77,11 +72,19 @@ ${BOTH_LOCKS}`,
     });
 }
 
-function addEtcdFlags(command: Command): Command {
+export function addEtcdFlags(command: Command): Command {
   return command
     .addOption(endpointsOption())
     .option('--user <name>', 'etcd user.')
     .option('--password <text>', 'Password of --user. [LOCKSTEP_ETCD_PASSWORD]');
+}
+
+/** The words after the name, without our separator. */
+export function commandWords(given: readonly string[], verb: string): readonly string[] {
+  const words = given[0] === '--' ? given.slice(1) : given;
+  if (words[0] && !(words === given && words[0].startsWith('-'))) return words;
+  const usage = `write lockstep ${verb} [options] NAME -- COMMAND`;
+  throw new LockstepError('INVALID_OPTION', 'command', `'${words[0] ?? ''}'`, usage);
 }
 
 export function checkedName(name: string): string {
@@ -89,7 +92,7 @@ export function checkedName(name: string): string {
   throw new LockstepError('INVALID_OPTION', 'name', "''", 'it must not be empty');
 }
 
-function timeToLive(text: string): number {
+export function timeToLive(text: string): number {
   const ms = durationOf(text);
   if (isEtcdTtl(ms)) return ms;
   throw new InvalidArgumentError('accepts 1s to 24h');

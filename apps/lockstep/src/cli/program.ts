@@ -27,11 +27,13 @@ import { declareConfig, declareServe } from './serve.ts';
 import { commandsBelow, completeSharedFlags } from './shared-flags.ts';
 import { declareAuth, declareTenant } from './tenant.ts';
 import { declareUpgrade } from './upgrade.ts';
+import { declareWork } from './work.ts';
 
 /** In the order of `--help`, under its headings. */
 const GROUPS: Readonly<Record<string, readonly ((program: Command) => void)[]>> = {
   'Run:': [declareInit, declareServe, declareBootstrap, declareDemo, declareConfig, declareCerts],
   'Locks:': [declareLocks, declareHistory, declareBridge, declareElect, declareFence],
+  'Jobs and groups:': [declareWork],
   'Keys:': [declareKeys, declareChanges],
   'Cluster:': [declareCluster, declareClients, declareMember, declareUpgrade],
   'Tenants:': [declareTenant, declareAuth],

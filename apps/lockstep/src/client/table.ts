@@ -17,6 +17,7 @@ interface ColumnRules {
 export const cut = (title: string): Column => ({ title, ifTooWide: 'cut' });
 
 export const red = (text: string): Cell => ({ text, color: 'red' });
+export const yellow = (text: string): Cell => ({ text, color: 'yellow' });
 export const green = (text: string): Cell => ({ text, color: 'green' });
 
 /** A longer cell overflows its column. Otherwise one long name would pad every row. */

@@ -53,7 +53,7 @@ const GENERAL = `
   GET /api/leases, GET /api/clients, GET /api/bridges, GET /api/tenants, GET /api/auth,
   GET /api/tracked, POST /api/upgrade/finalize, POST /api/clients/close, POST /api/tenants,
   POST /api/auth, POST /members, POST /options, GET /api/bridges/findings, GET /api/tenant,
-  GET /api/tenants/findings, GET /api/redis/forwarding, POST /api/redis/forwarding,
+  GET /api/work, GET /api/tenants/findings, GET /api/redis/forwarding, POST /api/redis/forwarding,
   POST /api/zookeeper/import/begin, POST /api/zookeeper/import/checksum,
   POST /api/zookeeper/import/nodes, POST /api/zookeeper/import/revision,
   POST /api/zookeeper/import/types`;

@@ -24,12 +24,14 @@ import { FOREVER } from '../history/question.ts';
 import { aclRefusal, type KeyAcls } from '../keys/key-acls.ts';
 import { ApiError } from '../route.ts';
 import { spaceOf } from '../tenants/tenant-scope.ts';
+import { isWorkKey } from '../work/values.ts';
 import type { RollbackPlan, SettingDifference } from './api.ts';
 import type { ChangeQuestion, Place, Scope, SearchChanges } from './question.ts';
 import { undoneSpans } from './search.ts';
 import { shownSides } from './shown.ts';
 
 /** With more, the rollback itself could be too large to record. */
+const WORK_DOUBT = 'it belongs to a job or a group, whose work could then run twice';
 const KEYS_MAX = 5000;
 /** What a changed key counts besides its name and value. */
 const KEY_COST = 200;
@@ -220,7 +222,7 @@ export async function planRollback(
       continue;
     }
     if (isAsBefore(old, present)) continue;
-    const doubt = store.settings!.lockDoubt?.(old, present);
+    const doubt = isWorkKey(key) ? WORK_DOUBT : store.settings!.lockDoubt?.(old, present);
     if (doubt !== undefined) {
       possibleLocks.unshift([key, doubt]);
       continue;

@@ -138,7 +138,7 @@ export class Watches {
     if (this.#isProbing || clock.now() - this.#connection.answeredAt < CHECK_INTERVAL_MS / 2) {
       return;
     }
-    // A dead member looks like an idle watch. A failed renewal or probe also fails this stream over.
+    // A dead member looks like an idle watch. A failed request also fails this stream over.
     if (leaseInUse !== undefined) {
       this.#renewals.renew(leaseInUse);
       return;

@@ -18,6 +18,13 @@ const OUTAGES_MAX = 3;
 const leaseOf = (ttlMs: number): number =>
   Math.min(Math.max(ttlMs, ETCD_TTL_MS.min), ETCD_TTL_MS.max);
 
+export const heldOf = (hold: Hold, ttlMs: number): Held => ({
+  token: hold.token,
+  signal: hold.signal,
+  killAtMs: () => monotonicMs() + hold.expiresIn - ttlMs * MARGIN,
+  release: () => hold.release(),
+});
+
 /** Returns undefined if the lock is not free by `endMs`. */
 export async function holdInEtcd(
   take: (options: HoldOptions) => Promise<Hold>,
@@ -29,13 +36,7 @@ export async function holdInEtcd(
   for (let outages = 1; ; outages++) {
     try {
       const wait = Math.max(1, Math.ceil(endMs - monotonicMs()));
-      const hold = await take({ ttl, margin: marginOf(ttl), wait, signal });
-      return {
-        token: hold.token,
-        signal: hold.signal,
-        killAtMs: () => monotonicMs() + hold.expiresIn - ttl * MARGIN,
-        release: () => hold.release(),
-      };
+      return heldOf(await take({ ttl, margin: marginOf(ttl), wait, signal }), ttl);
     } catch (error) {
       if (error instanceof LockBusyError) return undefined;
       const hasTime = outages < OUTAGES_MAX && monotonicMs() < endMs;

@@ -81,6 +81,10 @@ export class Job {
     this.#tree = pid === undefined ? undefined : new ProcessTree(pid, markers);
   }
 
+  get hasStarted(): boolean {
+    return this.#tree !== undefined;
+  }
+
   get wasAskedToStop(): boolean {
     return this.#askedToStop;
   }

@@ -1,0 +1,203 @@
+// Jobs and groups as an operator sees them, and `lockstep schedule`.
+import { spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { type Client, connect, type Hold } from '@lockstep/client';
+import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
+import { Cluster, MAIN } from '../support/cluster.ts';
+
+const DAY = 86_400_000;
+let cluster: Cluster;
+let client: Client;
+let variables: Record<string, string>;
+
+beforeAll(async () => {
+  cluster = await Cluster.start(1);
+  const { ports } = await cluster.leader();
+  variables = {
+    LOCKSTEP_ENDPOINTS: `127.0.0.1:${ports.etcd}`,
+    LOCKSTEP_ADMIN: `127.0.0.1:${ports.admin}`,
+  };
+  client = await open();
+});
+afterAll(async () => {
+  await client?.close();
+  await cluster?.stop();
+});
+
+const open = (secret?: string) =>
+  connect({ endpoints: variables.LOCKSTEP_ENDPOINTS, timeout: 60_000, secret });
+
+function start(words: string[], more = {}) {
+  const env = { PATH: process.env.PATH, ...variables, ...more };
+  const child = spawn(process.execPath, [MAIN, ...words], { env });
+  onTestFinished(() => void child.kill('SIGKILL'));
+  const run = { child, stdout: '', stderr: '', exit: once(child, 'close').then(([code]) => code) };
+  child.stdout.on('data', (chunk) => (run.stdout += chunk));
+  child.stderr.on('data', (chunk) => (run.stderr += chunk));
+  return run;
+}
+
+async function output(words: string[], more = {}) {
+  const run = start(words, more);
+  await run.exit;
+  return (run.stdout + run.stderr).replaceAll(/ *│$|│/gm, '');
+}
+
+const ask = (path: string) => fetch(`http://${variables.LOCKSTEP_ADMIN}${path}`);
+const listed = async (prefix: string) => (await ask(`/api/work?prefix=${prefix}`)).json();
+const untilStopping = ({ stopping }: Hold) => once(stopping, 'abort');
+const YEAR = { every: 366 * DAY, ttl: 120_000 };
+/** The last due time of `YEAR`. A record from before it has one run to make up. */
+const DUE = Math.floor(Date.now() / YEAR.every) * YEAR.every;
+const plant = (name: string, more = {}) =>
+  client.put(
+    `${name}.job/record`,
+    JSON.stringify({ schedule: `every ${YEAR.every} ms`, after: DUE - 1, next: DUE, ...more }),
+  );
+
+it('shows jobs and groups, and reports those that nobody serves', async () => {
+  const service = await open();
+  await Promise.all(['a/done', 'a/broken', 'a/busy', 'a/left'].map((name) => plant(name)));
+  await plant('a/ahead', { after: Date.now() + DAY });
+  for (const key of ['a/x.job/record', 'a/x.group/plan']) await client.put(key, 'null');
+  for (let at = 0; at < 5; at++) {
+    await client.withLock('filler', (hold) =>
+      hold.commit(Array.from({ length: 100 }, (_, one) => ({ put: `a/c${at}-${one}`, value: '' }))),
+    );
+  }
+  const options = { ...YEAR, owner: 'web-1', attempts: 1 };
+  const calls = [
+    service.schedule('a/done', options, () => undefined),
+    service.schedule('a/broken', options, () => Promise.reject(new Error('as planned'))),
+    service.schedule('a/busy', options, untilStopping),
+    service.share('a/orders', { partitions: 4, owner: 'web-1', value: '\x1b[2J' }, untilStopping),
+  ];
+  await client.put('a/retired.group/plan', '{"partitions":3,"shares":{"gone":[0,1,2]}}');
+  const next = DUE + YEAR.every;
+  await expect
+    .poll(() => listed('a/'))
+    .toMatchObject({
+      jobs: [
+        { name: 'a/ahead', state: 'ahead' },
+        { name: 'a/broken', state: 'waiting', last: { outcome: 'failed' } },
+        { name: 'a/busy', state: 'running', holder: { owner: 'web-1' }, run: { due: DUE } },
+        { name: 'a/done', state: 'waiting', next, last: { due: DUE, outcome: 'succeeded' } },
+        { name: 'a/left', state: 'overdue' },
+      ],
+      groups: [
+        { name: 'a/orders', instances: [{ partitions: [0, 1, 2, 3] }], unheld: [] },
+        { name: 'a/retired', instances: [], unheld: [0, 1, 2] },
+      ],
+    });
+
+  const [jobs, groups] = await Promise.all([output(['jobs']), output(['groups'])]);
+  const utc = (at: number) => new Date(at).toISOString().replace('.000', '');
+  expect(jobs).toMatch(new RegExp(`a/done .* waiting +${utc(DUE)} +succeeded +- +${utc(next)}`));
+  expect(jobs).toMatch(/a\/busy .* running .* web-1/);
+  expect(groups).toMatch(/a\/orders +web-1 +\S+\[2J +4 of 4 +0-3\n/);
+  expect(groups).not.toContain('\x1b');
+  expect(groups).toMatch(/a\/retired +no holder +- +3 of 3 +0-2\n/);
+
+  const gauges = async () =>
+    (await (await ask('/metrics')).text()).match(/^lockstep_(jobs|partitions).*/gm);
+  await expect
+    .poll(gauges, { interval: 250 })
+    .toEqual(
+      ['jobs 5', 'jobs_overdue 2', 'jobs_failed 1', 'partitions 7', 'partitions_unheld 3'].map(
+        (line) => `lockstep_${line}`,
+      ),
+    );
+  const doctor = await output(['doctor']);
+  expect(doctor).toMatch(/'a\/ahead' is recorded as done .* 1 more. \[job-overdue\]/);
+  expect(doctor).toMatch(/'a\/broken' gave up .* \[job-failed\]/);
+  expect(doctor).toMatch(/'a\/retired', 3 of 3 partitions have no holder. \[partition-unheld\]/);
+  await output(/`lockstep (del a\/retired[^`]*)`/.exec(doctor)![1]!.split(' '));
+  expect((await listed('a/retired')).groups).toEqual([]);
+  await service.close();
+  await Promise.all(calls);
+});
+
+it('confines a tenant to its own jobs and groups', async () => {
+  await plant('other');
+  const added = await output(['tenant', 'add', 'pay', '--output', 'json']);
+  const { secret } = JSON.parse(added.split('\n')[0]!);
+  const tenant = await open(secret);
+  const calls = [
+    tenant.schedule('pay/report', YEAR, () => undefined),
+    tenant.share('pay/orders', { partitions: 2 }, untilStopping),
+  ];
+  await expect(tenant.schedule('other', YEAR, () => undefined)).rejects.toThrow(/permission/);
+  await expect(tenant.share('other', { partitions: 2 }, untilStopping)).rejects.toThrow(
+    /permission/,
+  );
+  const headers = { authorization: `Bearer ${secret}` };
+  const own = async () =>
+    (await fetch(`http://${variables.LOCKSTEP_ADMIN}/api/work`, { headers })).json();
+  await expect.poll(own).toMatchObject({
+    jobs: [{ name: 'pay/report' }],
+    groups: [{ name: 'pay/orders', unheld: [] }],
+  });
+  await tenant.close();
+  await Promise.all(calls);
+});
+
+it("leaves a job's record out of a rollback", async () => {
+  await output(['track', 'b/']);
+  await client.put('b/limit', '1');
+  const revision = await plant('b/report');
+  await client.put('b/limit', '2');
+  const finished = await plant('b/report', { after: DUE });
+  const text = await output(['rollback', 'b/', '--to', `${revision}`, '--yes', '--partial']);
+  expect(`${await client.get('b/limit')}`, text).toBe('1');
+  expect((await client.entry('b/report.job/record'))!.revision).toBe(finished);
+});
+
+describe.runIf(process.platform === 'linux')('lockstep schedule', () => {
+  const schedule = (name: string, flags: string[], ...command: string[]) =>
+    start([
+      'schedule',
+      '--every',
+      `${YEAR.every}ms`,
+      '--ttl',
+      '120s',
+      ...flags,
+      name,
+      '--',
+      ...command,
+    ]);
+  const reaches = (name: string, state: object) =>
+    expect.poll(() => listed(name)).toMatchObject({ jobs: [state] });
+
+  it('tries a failed command again, and tells it the time', async () => {
+    await plant('c/retried');
+    const script = 'echo $LOCKSTEP_DUE $LOCKSTEP_ATTEMPT; [ $LOCKSTEP_ATTEMPT = 2 ]';
+    const run = schedule('c/retried', ['--backoff', '10ms'], 'sh', '-c', script);
+    await reaches('c/retried', { last: { outcome: 'succeeded', attempt: 2 } });
+    run.child.kill('SIGTERM');
+    expect(await run.exit).toBe(143);
+    const due = new Date(DUE).toISOString();
+    expect(run.stdout).toBe(`${due} 1\n${due} 2\n`);
+    expect(run.stderr).toContain('failed in attempt 1');
+  });
+
+  it('leaves a run to another machine after SIGTERM, or without the program', async () => {
+    await plant('c/moved');
+    const flags = ['--attempts', '1'];
+    expect(await schedule('c/moved', flags, 'no-such-program').exit).toBe(127);
+    const stopped = schedule('c/moved', flags, 'sh', '-c', 'echo $LOCKSTEP_TOKEN; exec sleep 120');
+    await expect.poll(() => stopped.stdout).toMatch(/\n/);
+    const next = schedule('c/moved', flags, 'sh', '-c', 'echo $LOCKSTEP_TOKEN');
+    stopped.child.kill('SIGTERM');
+    expect(await stopped.exit).toBe(143);
+    await reaches('c/moved', { last: { outcome: 'succeeded', attempt: 3 } });
+    await expect.poll(() => Number(next.stdout)).toBeGreaterThan(Number(stopped.stdout));
+  });
+
+  it.each([
+    [['--cron', '0 3 * * *'], /--time-zone/],
+    [['--cron', '0 25 * * *', '--time-zone', 'UTC'], /out of range/],
+  ])('refuses %j', async (flags, message) => {
+    const run = start(['schedule', ...flags, 'c/wrong', '--', 'true']);
+    expect([await run.exit, run.stderr]).toEqual([2, expect.stringMatching(message)]);
+  });
+});
