@@ -11,7 +11,7 @@ import {
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import WebSocket from 'ws';
 import { sign } from '../../../packages/admin/src/admin-token.ts';
-import { Flow } from '../../../packages/replica/src/clients/flow.ts';
+import { Flow } from '../../../packages/replica/src/scheduler/flow.ts';
 import { body, Op, requestFrame, ZooKeeper } from '../../../test/support/zookeeper.ts';
 import { operatedMember } from './operated-member.ts';
 

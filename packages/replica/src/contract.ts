@@ -17,7 +17,7 @@ import type {
   StateView,
 } from '@lockstep/state-machine';
 import type { Clients } from './clients/clients.ts';
-import type { Applying, Caller, CommandWaiter } from './clients/submitter.ts';
+import type { Applying, Caller, CommandWaiter } from './scheduler/submitter.ts';
 
 export type { Applying, Caller, CommandWaiter };
 

@@ -14,10 +14,10 @@ export {
 } from './backup/restore.ts';
 export { CheckpointChanges } from './checkpoint/checkpoint-changes.ts';
 export { readConfiguration } from './checkpoint/configuration-format.ts';
-export type { Client, ClientDescription, Connection } from './clients/client.ts';
+export type { Client, ClientDescription, Connection, Flow } from './clients/client.ts';
 export { Clients } from './clients/clients.ts';
-export type { Estimate } from './clients/demand.ts';
-export type { Flow, Task } from './clients/flow.ts';
+export type { Estimate } from './scheduler/demand.ts';
+export type { Task } from './scheduler/tasks.ts';
 export * from './contract.ts';
 export type { CreateEngine, Engine } from './engine.ts';
 export type {

@@ -24,9 +24,9 @@ import {
   NO_VIEW,
 } from './checkpoint/checkpoint-views.ts';
 import { type HistoryDone, HistoryReader } from './checkpoint/history-reader.ts';
-import type { Arrivals } from './clients/arrivals.ts';
+import type { Arrivals } from './arrivals/arrivals.ts';
 import { Clients } from './clients/clients.ts';
-import type { Applying } from './clients/submitter.ts';
+import type { Applying } from './scheduler/submitter.ts';
 import type {
   Caller,
   CommandWaiter,
@@ -166,7 +166,7 @@ class Member implements MemberReplica {
     });
     parts.clients = this.clients;
     this.applying = {
-      ms: () => parts.applier.transactionMs,
+      ms: (nowMs) => parts.applier.transactionMs(nowMs),
       waiterOf: (sequence) => parts.forwarder.pending.get(sequence)?.waiter,
       endSlice: () => parts.applier.endSlice(),
     };

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { Arrivals } from '../src/clients/arrivals.ts';
+import { Arrivals } from '../src/arrivals/arrivals.ts';
 
 it('a backlog that is slow to read keeps the date of its freeze, but not for ever', () => {
   let [nowMs, timer] = [0, () => {}];

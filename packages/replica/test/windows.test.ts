@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { COSTLY_WINDOW_MS, Windows } from '../src/clients/windows.ts';
+import { COSTLY_WINDOW_MS, Windows } from '../src/scheduler/windows.ts';
 
 /** The costly window after many commands, each followed by `busyMs` outside its apply. */
 function windowAfter(commandMs: number, busyMs: number): number {

@@ -15,7 +15,8 @@ export const LAYERS: Readonly<Record<string, string>> = {
     'work',
   'packages/lua': 'runtime syntax compiler library',
   'packages/replica':
-    'clients contract.ts engine.ts options.ts key-store.ts locks adapter.ts checkpoint log ' +
+    'arrivals scheduler clients contract.ts engine.ts options.ts key-store.ts locks adapter.ts ' +
+    'checkpoint log ' +
     'requests host.ts membership leader recovery snapshot backup loop replica.ts node testing',
   'packages/state-machine':
     'contract contract.ts records store transaction lease waiters fences lock bridge changes ' +

@@ -9,6 +9,7 @@ import type { Wire } from '../wire/wire.ts';
 import { clientAt } from './connection.ts';
 import type { Dispatcher } from './dispatcher.ts';
 import type { Multi } from './multi.ts';
+import type { OpenCalls } from './open-calls.ts';
 import type { ReplyQueue } from './reply-queue.ts';
 import type { RequestHolder, RequestMemory } from './request-memory.ts';
 
@@ -42,6 +43,7 @@ export class Input implements RequestHolder {
   readonly #wire: Wire;
   readonly #replies: ReplyQueue;
   readonly #dispatcher: Dispatcher;
+  readonly #calls: OpenCalls;
   readonly #memory: RequestMemory;
   /** The memory of the request that started last, until it is answered. */
   #startedBytes = 0;
@@ -55,6 +57,7 @@ export class Input implements RequestHolder {
     parser: RequestParser,
     replies: ReplyQueue,
     dispatcher: Dispatcher,
+    calls: OpenCalls,
     memory: RequestMemory,
   ) {
     this.#session = session;
@@ -62,6 +65,7 @@ export class Input implements RequestHolder {
     this.#parser = parser;
     this.#replies = replies;
     this.#dispatcher = dispatcher;
+    this.#calls = calls;
     this.#memory = memory;
   }
 
@@ -84,7 +88,7 @@ export class Input implements RequestHolder {
 
   /** For a connection that ends. Returns how many requests it has dropped so far. */
   dropUnstarted(): number {
-    if (this.#waiting !== undefined && !this.#dispatcher.hasAnsweredWaiting) this.#dropped++;
+    if (this.#waiting !== undefined && !this.#calls.hasAnsweredWaiting) this.#dropped++;
     this.#waiting = undefined;
     if (this.#isMalformed) this.#chunk = undefined;
     this.#takeChunk();
@@ -165,7 +169,7 @@ export class Input implements RequestHolder {
   #rest(): void {
     this.#dispatcher.sendReads();
     this.#throttle();
-    if (this.hasSentAll) this.#dispatcher.stopWaiting();
+    if (this.hasSentAll) this.#calls.stopWaiting();
   }
 
   /** Starts one request. Returns false if there is none, or if it has to wait. */
@@ -180,7 +184,7 @@ export class Input implements RequestHolder {
     this.#waiting = started ? undefined : request;
     if (!started) return false;
     // A blocked command may stay for ever, and must not keep other connections from being read.
-    const isBrief = this.#session.multi.open === undefined && this.#dispatcher.wait === undefined;
+    const isBrief = this.#session.multi.open === undefined && this.#calls.wait === undefined;
     this.#startedBytes = isBrief && this.#replies.length > 0 ? bytes : 0;
     this.#parser.release();
     return true;
@@ -191,7 +195,7 @@ export class Input implements RequestHolder {
     if (parsed === undefined || !isProtocolError(parsed)) return parsed;
     this.#isMalformed = true;
     // Requests before the error still get their replies first.
-    if (!this.#replies.ending) this.#dispatcher.endWith(error(parsed.text), 0);
+    if (!this.#replies.ending) this.#calls.endWith(error(parsed.text), 0);
     return undefined;
   }
 

@@ -32,6 +32,7 @@ import { Input } from './input.ts';
 import { limitOf } from './limit-errors.ts';
 import type { Message } from './message-queue.ts';
 import { Multi } from './multi.ts';
+import { OpenCalls } from './open-calls.ts';
 import { Preconditions } from './preconditions.ts';
 import { ReadTracking } from './read-tracking.ts';
 import { ReplyQueue } from './reply-queue.ts';
@@ -46,7 +47,7 @@ const LIBRARY_BYTES_MAX = 64;
 /** The last requests of a closed connection are dropped if none starts for this long. */
 const LINGER_MS = 5000;
 
-/** One client's state. `Input` reads its requests, and `Dispatcher` runs them. */
+/** A client's state. `Input` reads requests, `Dispatcher` starts them, and `OpenCalls` answers them. */
 export class Session implements ClientSession, Consumer {
   readonly id: number;
   readonly address: ByteString;
@@ -77,7 +78,7 @@ export class Session implements ClientSession, Consumer {
   readonly #lease: SessionLease;
   readonly #parser = new RequestParser();
   readonly #input: Input;
-  readonly #dispatcher: Dispatcher;
+  readonly #calls: OpenCalls;
   readonly #replies: ReplyQueue;
   readonly #core: RedisServer;
   readonly #wire: Wire;
@@ -107,7 +108,7 @@ export class Session implements ClientSession, Consumer {
     this.flow = client.newFlow();
     this.#outputFlow = client.newFlow();
     this.#replies = new ReplyQueue(this, wire, core.scheduler, server.statistics, this.#outputFlow);
-    this.#dispatcher = new Dispatcher(this, {
+    const parts = {
       core,
       parser: this.#parser,
       replies: this.#replies,
@@ -115,13 +116,15 @@ export class Session implements ClientSession, Consumer {
       tracking: this.#tracking,
       preconditions: this.#preconditions,
       lease: this.#lease,
-    });
+    };
+    this.#calls = new OpenCalls(this, parts);
     this.#input = new Input(
       this,
       wire,
       this.#parser,
       this.#replies,
-      this.#dispatcher,
+      new Dispatcher(this, this.#calls, parts),
+      this.#calls,
       core.requestMemory,
     );
     this.#auth.reset();
@@ -146,7 +149,7 @@ export class Session implements ClientSession, Consumer {
   }
 
   get blocked(): boolean {
-    return this.#dispatcher.blocking !== undefined;
+    return this.#calls.blocking !== undefined;
   }
 
   /** Takes ownership of the chunk. */
@@ -252,7 +255,7 @@ export class Session implements ClientSession, Consumer {
 
   /** Called when apply of this connection's EXEC reaches a connection command. */
   runLocalStep(results: readonly Reply[]): void {
-    this.#dispatcher.queued?.held?.runLocalStep(results);
+    this.#calls.queued?.held?.runLocalStep(results);
   }
 
   // ---- its user ---------------------------------------------------------------------------
@@ -306,7 +309,7 @@ export class Session implements ClientSession, Consumer {
   }
 
   get isWithinRights(): boolean {
-    return this.#auth.stillAllows(this.#dispatcher.queued);
+    return this.#auth.stillAllows(this.#calls.queued);
   }
 
   answered(call: Call, reply: Reply): void {
@@ -355,13 +358,13 @@ export class Session implements ClientSession, Consumer {
 
   #announce(): void {
     noteProgress();
-    this.#dispatcher.hasAnnounced = true;
+    this.#calls.hasAnnounced = true;
     this.flow.client.watches = this.#subscriptions.size;
     this.#core.announcer.changedClient(this.id);
   }
 
   killElsewhere(id: number): void {
-    this.#dispatcher.hasAnnounced = true;
+    this.#calls.hasAnnounced = true;
     this.#core.announcer.kill(id);
   }
 
@@ -406,7 +409,7 @@ export class Session implements ClientSession, Consumer {
   }
 
   get wait(): Wait | undefined {
-    return this.#dispatcher.wait;
+    return this.#calls.wait;
   }
 
   // ---- out-of-band messages and closing ---------------------------------------------------

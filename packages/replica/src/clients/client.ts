@@ -1,10 +1,10 @@
-import type { ByteString, LeaseHandle, Sequence } from '@lockstep/model';
-import type { Arrivals } from './arrivals.ts';
-import { NEW_SCRIPT_MS } from './demand.ts';
-import { Flow } from './flow.ts';
-import type { FlowScheduler, Group } from './flow-scheduler.ts';
-import { InputArrivals } from './input-arrivals.ts';
-import type { Submitted } from './submitted.ts';
+import type { ByteString, LeaseHandle } from '@lockstep/model';
+import type { Arrivals } from '../arrivals/arrivals.ts';
+import { NEW_SCRIPT_MS } from '../scheduler/demand.ts';
+import type { Account, FlowHost } from '../scheduler/account.ts';
+import { Flow as ScheduledFlow } from '../scheduler/flow.ts';
+import type { Group } from '../scheduler/resource.ts';
+import { InputArrivals } from '../arrivals/input-arrivals.ts';
 
 /** What an adapter knows of one connection. `describe` must be cheap, except for `leases`. */
 export interface Connection {
@@ -35,25 +35,19 @@ export interface ClientDescription {
   readonly leases?: readonly LeaseHandle[] | undefined;
 }
 
-/** What clients and their flows need of `Clients`. */
-export interface ClientHost {
-  readonly scheduler: FlowScheduler;
+/** A sequence of one client's work. */
+export type Flow = ScheduledFlow<Client>;
+
+/** What clients need of `Clients`. */
+export interface ClientHost extends FlowHost {
   readonly arrivals?: Arrivals | undefined;
-  submit(command: Uint8Array, submitted: Submitted, deferred: boolean | undefined): Sequence;
-  cleanUp(command: Uint8Array): void;
-  /** Deferred commands must not keep their room while a flow waits for it. */
-  flushDeferred(): void;
-  /** How long the command that is being applied has taken. */
-  applyMs(): number;
-  /** That command has been applied, and its reply is queued. */
-  answered(sequence: Sequence): void;
   /** Moves the client to the group of its tenant, or else of its address. */
   regroup(client: Client): Group;
   ended(client: Client): void;
 }
 
 /** One connection of any protocol to this member. The counters run from its start. */
-export class Client {
+export class Client implements Account {
   /** Unique within this run of the member. */
   readonly id: number;
   readonly connection: Connection;
@@ -118,7 +112,7 @@ export class Client {
 
   /** Use separate flows for requests that may run in any order. */
   newFlow(): Flow {
-    const flow = new Flow(this, this.#host);
+    const flow: Flow = new ScheduledFlow<Client>(this, this.#host);
     if (this.#hasEnded) flow.close();
     else this.#flows.add(flow);
     return flow;

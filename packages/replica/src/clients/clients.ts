@@ -1,10 +1,11 @@
 import { LIMITS, type MemberId, type Sequence } from '@lockstep/model';
 import type { AppliedTransaction } from '@lockstep/state-machine';
 import { Client, type ClientHost, type Connection } from './client.ts';
-import { FlowScheduler, type Group, type SchedulerPorts } from './flow-scheduler.ts';
-import { type Member, TURN_GOSSIP } from './member-turns.ts';
-import { Submitted } from './submitted.ts';
-import type { Submitter } from './submitter.ts';
+import { FlowScheduler, type SchedulerPorts } from '../scheduler/flow-scheduler.ts';
+import { type Member, TURN_GOSSIP } from '../scheduler/member-turns.ts';
+import type { Group } from '../scheduler/resource.ts';
+import { Submitted } from '../scheduler/submitted.ts';
+import type { Submitter } from '../scheduler/submitter.ts';
 
 /** A member's connections of all protocols, and the scheduler that divides its work among them. */
 export class Clients {
@@ -24,11 +25,11 @@ export class Clients {
     this.#host = {
       scheduler: new FlowScheduler(ports, isFair, member),
       arrivals: replica.arrivals,
-      submit: (command, waiter, deferred): Sequence =>
-        replica.submit(this.addAuthor?.(command, waiter.flow.client) ?? command, waiter, deferred),
+      submit: (command, waiter, deferred, client: Client): Sequence =>
+        replica.submit(this.addAuthor?.(command, client) ?? command, waiter, deferred),
       cleanUp: (command) => replica.cleanUp(command),
       flushDeferred: () => replica.hurry(),
-      applyMs: () => replica.applying?.ms() ?? 0,
+      applyMs: (nowMs) => replica.applying?.ms(nowMs) ?? 0,
       answered: (sequence) => this.#answered(sequence),
       regroup: (client) => this.#regroup(client),
       ended: (client) => {
@@ -68,7 +69,7 @@ export class Clients {
   authorOf({ origin, sequence }: AppliedTransaction): Client | undefined {
     if (origin !== this.#replica.member) return undefined;
     const waiter = this.#replica.applying?.waiterOf(sequence);
-    return waiter instanceof Submitted ? waiter.flow.client : undefined;
+    return waiter instanceof Submitted ? (waiter.client as Client) : undefined;
   }
 
   /** Admits fewer heavy commands for a while, so that a slower member can keep up. */

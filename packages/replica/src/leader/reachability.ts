@@ -7,7 +7,7 @@ import {
   UNREACHABLE_ELECTIONS,
   withItem,
 } from '@lockstep/model';
-import type { Arrivals } from '../clients/arrivals.ts';
+import type { Arrivals } from '../arrivals/arrivals.ts';
 import type { Consensus, Data, Host, Peers } from '../host.ts';
 import type { Contact } from '../membership/contact.ts';
 

@@ -3,7 +3,7 @@ import type { Configuration } from '@lockstep/raft';
 import type { StateMachine } from '@lockstep/state-machine';
 import type { LogStore } from '@lockstep/storage';
 import type { CheckpointWriter } from '../checkpoint/checkpoint-writer.ts';
-import { Arrivals } from '../clients/arrivals.ts';
+import { Arrivals } from '../arrivals/arrivals.ts';
 import type { Clients } from '../clients/clients.ts';
 import type { CreateEngine, Engine } from '../engine.ts';
 import type { Consensus, Data, Host, LoopControl, Peers, Requests, Trust } from '../host.ts';

@@ -61,9 +61,8 @@ export class Applier {
   }
 
   /** How long the current transaction has taken so far. */
-  get transactionMs(): number {
-    const { clock, chargedMs } = this.#options;
-    return Math.max(0, clock.monotonicMs() - this.#startedMs - (chargedMs() - this.#chargedMs));
+  transactionMs(nowMs: number): number {
+    return Math.max(0, nowMs - this.#startedMs - (this.#options.chargedMs() - this.#chargedMs));
   }
 
   push(entries: readonly Entry[]): void {

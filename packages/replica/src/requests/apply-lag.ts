@@ -1,5 +1,5 @@
 import { type Index, probe } from '@lockstep/model';
-import { COSTLY_WINDOW_MS } from '../clients/windows.ts';
+import { COSTLY_WINDOW_MS } from '../scheduler/windows.ts';
 
 /** Name of the gossip by which a member says that it is behind. Older versions ignore it. */
 const BEHIND = ':behind';

@@ -27,7 +27,7 @@ import {
 import type { CheckpointViewDone } from '../checkpoint/checkpoint-views.ts';
 import type { HistoryDone } from '../checkpoint/history-reader.ts';
 import { Clients } from '../clients/clients.ts';
-import type { Applying } from '../clients/submitter.ts';
+import type { Applying } from '../scheduler/submitter.ts';
 import type {
   CommandWaiter,
   EventSink,
@@ -102,7 +102,7 @@ class LocalMember implements LocalReplica, ApplySink {
   readonly state: StateMachine;
   readonly clients: Clients;
   readonly applying: Applying = {
-    ms: () => this.#options.clock.monotonicMs() - this.#transactionStartMs,
+    ms: (nowMs) => nowMs - this.#transactionStartMs,
     waiterOf: (sequence) => this.#pending.get(sequence)?.waiter,
   };
   readonly gossiped = new Map<string, Uint8Array>();

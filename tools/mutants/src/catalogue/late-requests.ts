@@ -17,7 +17,7 @@ export const LATE_REQUESTS: readonly Mutant[] = [
     killedBy: LATE_EFFECT,
     edits: [
       {
-        file: `${REPLICA}/clients/arrivals.ts`,
+        file: `${REPLICA}/arrivals/arrivals.ts`,
         find: 'if (backlogStart !== undefined) return { ...backlogStart, latestMs };',
         replace: '',
       },
@@ -324,7 +324,7 @@ export const LATE_REQUESTS: readonly Mutant[] = [
     killedBy: ['NoEffectTwice'],
     edits: [
       {
-        file: `${REDIS}/dispatcher.ts`,
+        file: `${REDIS}/open-calls.ts`,
         find: 'const reply = replyOf(failure);',
         replace: "const reply = failure.code === 'UNKNOWN_OUTCOME' ? undefined : replyOf(failure);",
       },
@@ -374,7 +374,7 @@ export const LATE_REQUESTS: readonly Mutant[] = [
     scenario: 'unseen-close',
     killedBy: ['NoLateWrite'],
     edits: [
-      { file: `${REPLICA}/clients/arrivals.ts`, find: '? read : now', replace: '? now : now' },
+      { file: `${REPLICA}/arrivals/arrivals.ts`, find: '? read : now', replace: '? now : now' },
     ],
   },
   {
@@ -495,7 +495,7 @@ export const LATE_REQUESTS: readonly Mutant[] = [
     scenario: 'short-freeze',
     killedBy: ['OneBeliever'],
     edits: [
-      { file: `${REPLICA}/clients/freeze-watch.ts`, find: 'this.#polls <= POLLS ||', replace: '' },
+      { file: `${REPLICA}/arrivals/freeze-watch.ts`, find: 'this.#polls <= POLLS ||', replace: '' },
     ],
   },
   {
@@ -505,7 +505,7 @@ export const LATE_REQUESTS: readonly Mutant[] = [
     killedBy: ['ShortPipelineWhole'],
     edits: [
       {
-        file: `${REPLICA}/clients/flow.ts`,
+        file: `${REPLICA}/scheduler/admission.ts`,
         find: 'const FOLLOWERS_MAX = 15;',
         replace: 'const FOLLOWERS_MAX = 0;',
       },
@@ -531,7 +531,7 @@ export const LATE_REQUESTS: readonly Mutant[] = [
     killedBy: ['SentIsApplied', 'NeverRefused'],
     edits: [
       {
-        file: `${REPLICA}/clients/arrivals.ts`,
+        file: `${REPLICA}/arrivals/arrivals.ts`,
         find: 'const index = this.#applied();',
         replace: 'const index = this.#index;',
       },

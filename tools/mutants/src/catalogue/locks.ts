@@ -4,7 +4,7 @@ const RECORDS = 'packages/state-machine/src/transaction/record-writes.ts';
 const WAITER = 'packages/state-machine/src/lock/lock-waiter.ts';
 const LIFETIMES = 'packages/state-machine/src/lock/lock-lifetimes.ts';
 const TABLE = 'packages/state-machine/src/lock/lock-table.ts';
-const DISPATCHER = 'packages/adapter-redis/src/session/dispatcher.ts';
+const OPEN_CALLS = 'packages/adapter-redis/src/session/open-calls.ts';
 const FENCE = 'packages/adapter-redis/src/state/fence.ts';
 
 /** Locks, waiters, tokens and fences. */
@@ -171,7 +171,7 @@ export const LOCKS: readonly Mutant[] = [
     killedBy: ['SubscriptionCounts'],
     edits: [
       {
-        file: DISPATCHER,
+        file: OPEN_CALLS,
         find: "call.isWithheld = this.hasAnnounced && session.mode !== 'sentinel';",
         replace: '',
       },

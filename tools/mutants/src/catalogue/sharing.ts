@@ -1,6 +1,6 @@
 import type { Mutant } from '../mutant.ts';
 
-const CLIENTS = 'packages/replica/src/clients';
+const SCHEDULER = 'packages/replica/src/scheduler';
 
 export const SHARING: readonly Mutant[] = [
   {
@@ -22,7 +22,7 @@ export const SHARING: readonly Mutant[] = [
     killedBy: ['QuietGoesFirst', 'CheapSkipsQueue'],
     edits: [
       {
-        file: `${CLIENTS}/flow.ts`,
+        file: `${SCHEDULER}/flow.ts`,
         find: 'commandCosts.of(kind, bytes, mostMs(estimate))',
         replace: "commandCosts.of('', 0)",
       },
@@ -34,9 +34,9 @@ export const SHARING: readonly Mutant[] = [
     killedBy: ['QuietGoesFirst', 'SurpriseIsBounded'],
     edits: [
       {
-        file: `${CLIENTS}/flow.ts`,
-        find: 'submitted.roomMs = Math.max(demand.knownMs,',
-        replace: 'submitted.roomMs = Math.min(0,',
+        file: `${SCHEDULER}/submitted.ts`,
+        find: 'this.#roomMs = Math.max(demand.knownMs,',
+        replace: 'this.#roomMs = Math.min(0,',
       },
     ],
   },
@@ -44,13 +44,13 @@ export const SHARING: readonly Mutant[] = [
     name: 'window-ignores-link',
     title: 'a lone client gets one small window per round trip, however long that is',
     killedBy: ['LoneClientRuns'],
-    edits: [{ file: `${CLIENTS}/windows.ts`, find: '+ linkMs))', replace: '))' }],
+    edits: [{ file: `${SCHEDULER}/windows.ts`, find: '+ linkMs))', replace: '))' }],
   },
   {
     name: 'window-trusts-meter',
     title: 'a slow member admits as much work as a fast one',
     killedBy: ['SlowWorkIsBounded'],
-    edits: [{ file: `${CLIENTS}/windows.ts`, find: '+ tookMs))', replace: '+ countedMs))' }],
+    edits: [{ file: `${SCHEDULER}/windows.ts`, find: '+ tookMs))', replace: '+ countedMs))' }],
   },
   {
     name: 'no-slow-start',
@@ -58,7 +58,7 @@ export const SHARING: readonly Mutant[] = [
     killedBy: ['SurpriseIsBounded'],
     edits: [
       {
-        file: `${CLIENTS}/cost-classes.ts`,
+        file: `${SCHEDULER}/cost-classes.ts`,
         find: '2 * this.inFlight--',
         replace: '1000 * this.inFlight--',
       },
@@ -70,7 +70,7 @@ export const SHARING: readonly Mutant[] = [
     killedBy: ['QuietGoesFirst', 'CheapSkipsQueue'],
     edits: [
       {
-        file: `${CLIENTS}/demand.ts`,
+        file: `${SCHEDULER}/demand.ts`,
         find: "return this.isCheap ? 'cheap' : 'costly';",
         replace: "return 'costly';",
       },
@@ -80,7 +80,7 @@ export const SHARING: readonly Mutant[] = [
     name: 'crowd-shares-lane',
     title: "a renewal queues behind a pool's other script of the same cost",
     killedBy: ['CrowdStaysApart'],
-    edits: [{ file: `${CLIENTS}/lanes.ts`, find: 'alike * Math.min', replace: 'Math.min' }],
+    edits: [{ file: `${SCHEDULER}/lanes.ts`, find: 'alike * Math.min', replace: 'Math.min' }],
   },
   {
     name: 'new-kinds-share-debt',
@@ -88,7 +88,7 @@ export const SHARING: readonly Mutant[] = [
     killedBy: ['NewKindOwesNothing'],
     edits: [
       {
-        file: `${CLIENTS}/lanes.ts`,
+        file: `${SCHEDULER}/lanes.ts`,
         find: 'Math.max(QUANTUM_MS, this.#owes',
         replace: 'Math.max(DEBT_MS_MAX, this.#owes',
       },
@@ -98,7 +98,7 @@ export const SHARING: readonly Mutant[] = [
     name: 'new-scripts-are-free',
     title: 'a program pays nothing for scripts that are always new',
     killedBy: ['NewScriptsPay'],
-    edits: [{ file: `${CLIENTS}/lanes.ts`, find: 'nowMs + DEBT_MS_MAX', replace: 'nowMs' }],
+    edits: [{ file: `${SCHEDULER}/lanes.ts`, find: 'nowMs + DEBT_MS_MAX', replace: 'nowMs' }],
   },
   {
     name: 'turns-are-free',
@@ -106,7 +106,7 @@ export const SHARING: readonly Mutant[] = [
     killedBy: ['NoStarvation', 'EqualShares'],
     edits: [
       {
-        file: `${CLIENTS}/share.ts`,
+        file: `${SCHEDULER}/share.ts`,
         find: 'this.#usedMs += ms;',
         replace: 'this.#usedMs += 0;',
       },
@@ -118,7 +118,7 @@ export const SHARING: readonly Mutant[] = [
     killedBy: ['EqualShares'],
     edits: [
       {
-        file: `${CLIENTS}/share.ts`,
+        file: `${SCHEDULER}/share.ts`,
         find: 'parent.#allowedMs + this.debtMsMax()',
         replace: 'parent.#allowedMs',
       },
@@ -130,7 +130,7 @@ export const SHARING: readonly Mutant[] = [
     killedBy: ['OverestimateDelaysNobody'],
     edits: [
       {
-        file: `${CLIENTS}/share.ts`,
+        file: `${SCHEDULER}/share.ts`,
         find: 'parent.#firstOfTurn ??= command;',
         replace: 'parent.#firstOfTurn = undefined;',
       },
@@ -142,7 +142,7 @@ export const SHARING: readonly Mutant[] = [
     killedBy: ['ReadsLeaveTimeForWrites'],
     edits: [
       {
-        file: `${CLIENTS}/flow-scheduler.ts`,
+        file: `${SCHEDULER}/flow-scheduler.ts`,
         find: 'const isYielding = log.queue.waiting > 0',
         replace: 'const isYielding = log.queue.waiting < 0',
       },
@@ -154,7 +154,7 @@ export const SHARING: readonly Mutant[] = [
     killedBy: ['CheapSkipsQueue'],
     edits: [
       {
-        file: `${CLIENTS}/resource.ts`,
+        file: `${SCHEDULER}/resource.ts`,
         find: 'if (!demand.isCheap) return undefined;',
         replace: 'if (this.queue.waiting > 0) return undefined;',
       },
@@ -166,7 +166,7 @@ export const SHARING: readonly Mutant[] = [
     killedBy: ['DataShowsCost'],
     edits: [
       {
-        file: `${CLIENTS}/flow.ts`,
+        file: `${SCHEDULER}/flow.ts`,
         find: 'const costs = this.#scheduler.commandCosts',
         replace: 'estimate = NO_DATA; const costs = this.#scheduler.commandCosts',
       },
@@ -178,7 +178,7 @@ export const SHARING: readonly Mutant[] = [
     killedBy: ['HolderGoesFirst'],
     edits: [
       {
-        file: `${CLIENTS}/demand.ts`,
+        file: `${SCHEDULER}/demand.ts`,
         find: 'this.#estimate.isByHolder === true',
         replace: 'false',
       },
@@ -188,14 +188,14 @@ export const SHARING: readonly Mutant[] = [
     name: 'no-rest',
     title: 'long commands follow each other at once',
     killedBy: ['DataShowsCost'],
-    edits: [{ file: `${CLIENTS}/spacing.ts`, find: 'tookMs < 1 ||', replace: 'tookMs < 1e9 ||' }],
+    edits: [{ file: `${SCHEDULER}/spacing.ts`, find: 'tookMs < 1 ||', replace: 'tookMs < 1e9 ||' }],
   },
   {
     name: 'endless-debt',
     title: 'an address waits until it has repaid all of a long command',
     killedBy: ['CostlyPastIsForgiven'],
     edits: [
-      { file: `${CLIENTS}/share.ts`, find: 'DEBT_MS_MAX = 128', replace: 'DEBT_MS_MAX = 1e9' },
+      { file: `${SCHEDULER}/share.ts`, find: 'DEBT_MS_MAX = 128', replace: 'DEBT_MS_MAX = 1e9' },
     ],
   },
   {

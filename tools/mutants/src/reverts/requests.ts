@@ -73,7 +73,7 @@ export const REQUESTS: readonly Revert[] = [
     failure: /expected 'gone' to be null/,
     edits: [
       {
-        file: 'packages/adapter-redis/src/session/dispatcher.ts',
+        file: 'packages/adapter-redis/src/session/open-calls.ts',
         find: 'Math.min(call.submittedMs, call.arrival?.earliestMs ?? call.submittedMs)',
         replace: 'call.submittedMs',
       },
@@ -142,7 +142,7 @@ export const REQUESTS: readonly Revert[] = [
     failure: /expected \[ \+0, \+0, 912/,
     edits: [
       {
-        file: `${REPLICA}/clients/freeze-watch.ts`,
+        file: `${REPLICA}/arrivals/freeze-watch.ts`,
         find: '|| passedMs < BACKLOG_MS_MIN',
         replace: '',
       },

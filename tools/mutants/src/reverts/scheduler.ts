@@ -10,9 +10,9 @@ export const SCHEDULER: readonly Revert[] = [
     failure: /^ShortPipelineWhole:/,
     edits: [
       {
-        file: `${REPLICA}/clients/flow.ts`,
-        find: 'countWork(outerWork); scheduler.wake();',
-        replace: 'this.#followers = undefined; countWork(outerWork); scheduler.wake();',
+        file: `${REPLICA}/scheduler/flow.ts`,
+        find: 'countWork(outerWork); scheduler.used();',
+        replace: 'admission.endPipeline(); countWork(outerWork); scheduler.used();',
       },
     ],
   },
@@ -23,7 +23,7 @@ export const SCHEDULER: readonly Revert[] = [
     failure: /reads: expected \d+ to be less/,
     edits: [
       {
-        file: `${REPLICA}/clients/flow-scheduler.ts`,
+        file: `${REPLICA}/scheduler/flow-scheduler.ts`,
         find: 'Math.min(SLICE_MS, (nowMs - this.#dispatchedMs) / 2)',
         replace: '(nowMs - this.#dispatchedMs) / 2',
       },
@@ -36,7 +36,7 @@ export const SCHEDULER: readonly Revert[] = [
     failure: /to be less than or equal/,
     edits: [
       {
-        file: `${REPLICA}/clients/windows.ts`,
+        file: `${REPLICA}/scheduler/windows.ts`,
         find: 'Math.max(OUTSIDE_MS_MAX, OUTSIDE_FACTOR * countedMs)',
         replace: 'OUTSIDE_MS_MAX',
       },

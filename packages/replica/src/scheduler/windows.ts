@@ -90,7 +90,7 @@ export class Windows {
   resize(nowMs: number): void {
     const isSlowed = nowMs < this.#slowedUntilMs;
     const { roundTripMs } = this;
-    if (isSlowed) [this.#spareMs, this.#nextSpareMs] = [0, 0];
+    if (isSlowed) this.#spareMs = this.#nextSpareMs = 0;
     this.cheap.resize(roundTripMs, 1);
     this.costly.resize(roundTripMs + this.#spareMs, isSlowed ? SLOWED_BY : 1);
   }

@@ -3,12 +3,13 @@ import { Budget } from './budget.ts';
 import { CostClasses } from './cost-classes.ts';
 import { Lanes, type Waiter, type Waiting } from './lanes.ts';
 import { type Member, MemberTurns } from './member-turns.ts';
-import { Resource } from './resource.ts';
+import { type Group, Resource } from './resource.ts';
 import { Spacing } from './spacing.ts';
 import { Windows } from './windows.ts';
 
 /** Cheap steps and costly ones each get this much of an iteration of the event loop. */
 const SLICE_MS = 8;
+const CARRIED_MS_MAX = SLICE_MS / 8;
 const OVERRUN_MS_MAX = 4 * SLICE_MS;
 
 export interface SchedulerPorts {
@@ -17,17 +18,11 @@ export interface SchedulerPorts {
   readonly scheduler: Scheduler;
 }
 
-/** Steps run on the event loop, and commands enter the log. Long ones of each queue apart. */
-export type ResourceName = 'loop' | 'log' | 'longSteps' | 'longCommands';
-
-/** The flows of one tenant, or of one address. */
-export type Group = Readonly<Record<ResourceName, Lanes>>;
-
 /** Holds a member's resources, and resumes the waiting flows once per iteration. */
 export class FlowScheduler {
   readonly #windows = new Windows();
-  readonly loop = new Resource(new Budget(SLICE_MS), new Budget(SLICE_MS));
-  readonly log = new Resource(this.#windows.cheap, this.#windows.costly);
+  readonly loop = new Resource('loop', new Budget(SLICE_MS), new Budget(SLICE_MS));
+  readonly log = new Resource('log', this.#windows.cheap, this.#windows.costly);
   readonly longSteps: Resource;
   readonly longCommands: Resource;
   readonly stepSpacing: Spacing;
@@ -67,8 +62,8 @@ export class FlowScheduler {
     this.stepSpacing = new Spacing({ clock, wake });
     const hasWorkLeft = (): boolean => member?.hasWorkLeft() === true;
     this.commandSpacing = new Spacing({ clock, wake, hasWorkLeft, turns: this.turns });
-    this.longSteps = new Resource(this.stepSpacing, this.stepSpacing);
-    this.longCommands = new Resource(this.commandSpacing, this.commandSpacing);
+    this.longSteps = new Resource('longSteps', this.stepSpacing, this.stepSpacing);
+    this.longCommands = new Resource('longCommands', this.commandSpacing, this.commandSpacing);
   }
 
   newGroup(): Group {
@@ -86,8 +81,8 @@ export class FlowScheduler {
     submittedMs: number,
     countedMs: number,
     tookMs: number,
+    nowMs: number,
   ): void {
-    const nowMs = this.clock.monotonicMs();
     this.#appliedMs += tookMs;
     this.#windows.applied(budget, countedMs, tookMs, Math.max(0, nowMs - submittedMs - tookMs));
     this.#windows.resize(nowMs);
@@ -112,7 +107,14 @@ export class FlowScheduler {
     this.#scheduler.post(callback);
   }
 
-  /** Call after any use of the loop, and when the log has room again. */
+  /** Call after any use of the loop. A little of it may count toward the next iteration too. */
+  used(): void {
+    const { loop, log } = this;
+    const usedMs = loop.cheap.usedMs + loop.costly.usedMs;
+    if (usedMs >= CARRIED_MS_MAX || loop.queue.waiting + log.queue.waiting > 0) this.wake();
+  }
+
+  /** Call when a flow begins to wait, and when the log has room again. */
   wake(): void {
     if (this.#isPosted || !this.isFair) return;
     this.#isPosted = true;

@@ -38,17 +38,18 @@ export class Demand {
   /** Once it is admitted: what it uses, and who pays. Undefined means nothing, and nobody. */
   budget: Budget | undefined;
   lane: Lane | undefined;
+  /** What its flow has in flight, or has run since it was last idle. */
+  flowMs: number;
   readonly #estimate: Estimate;
   readonly #extraMs: number;
-  readonly #flowMs: number;
   #isByHolder: boolean | undefined;
 
-  /** `extraMs` is certain to come on top. `flowMs` is what its flow has in flight, or just ran. */
+  /** `extraMs` is certain to come on top. */
   constructor(kind: CostClass, estimate: Estimate, extraMs: number, flowMs: number) {
     this.kind = kind;
     this.#estimate = estimate;
     this.#extraMs = extraMs;
-    this.#flowMs = flowMs;
+    this.flowMs = flowMs;
   }
 
   get isByHolder(): boolean {
@@ -75,7 +76,7 @@ export class Demand {
   /** With its flow's other work, up to a quantum. So a pipeline of cheap requests is costly. */
   get sizeMs(): number {
     const ms = this.expectedMs;
-    return Math.max(ms, Math.min(QUANTUM_MS, ms + this.#flowMs));
+    return Math.max(ms, Math.min(QUANTUM_MS, ms + this.flowMs));
   }
 
   /** Whether it takes from the budget for cheap requests. */

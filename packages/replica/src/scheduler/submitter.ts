@@ -1,6 +1,6 @@
 import type { Arrival, LockstepError, MemberId, Sequence } from '@lockstep/model';
 import type { CommandOutcome } from '@lockstep/state-machine';
-import type { Arrivals } from './arrivals.ts';
+import type { Arrivals } from '../arrivals/arrivals.ts';
 
 /** The part of a `Replica` that the scheduler uses. */
 export interface Submitter {
@@ -17,7 +17,7 @@ export interface Submitter {
 /** The transaction that is being applied, as the scheduler sees it. */
 export interface Applying {
   /** How long it has taken so far, without the work that flows ran inside it. */
-  ms(): number;
+  ms(nowMs: number): number;
   /** The waiter of one of this member's commands, until it is called. */
   waiterOf(sequence: Sequence): CommandWaiter | undefined;
   /** Lets the event loop run before the next transaction. */

@@ -52,7 +52,8 @@ export class CostClasses {
       if (this.#recent.size >= CLASSES_MAX) [this.#older, this.#recent] = [this.#recent, new Map()];
       this.#recent.set(name, byData);
     }
-    const [data, size] = [doublings(dataMs), doublings(bytes >> 8)];
+    const data = doublings(dataMs);
+    const size = doublings(bytes >> 8);
     byData[data] ??= [];
     const bySize = byData[data];
     bySize[size] ??= new CostClass(name);
