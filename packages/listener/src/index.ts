@@ -24,6 +24,7 @@ export { clientPlaces, limitClients, whenFilesRunShort } from './client-files.ts
 export { type CredentialOptions, Credentials } from './credentials.ts';
 export { certificateFields, type Element as DerElement, elementsOf } from './der.ts';
 export { dismissCrowd, onDismissal } from './dismissals.ts';
+export { pauseFirmly } from './firm-pause.ts';
 export { observeTakenAddresses } from './further-addresses.ts';
 export { FOREIGN_ORIGIN, HttpRules, UNKNOWN_HOST } from './http-rules.ts';
 export { createHttpServer, HTTP_HEADERS_MAX } from './http-server.ts';

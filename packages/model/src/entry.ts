@@ -175,7 +175,7 @@ function readFlags(reader: BinaryReader, max: number): number {
 export function encodeRun(writer: BinaryWriter, run: Run): void {
   writer.varint(run.origin).varint(run.incarnation).varint(run.first);
   writer.varint(run.commands.length);
-  for (const command of run.commands) writer.bytes(command);
+  for (let at = 0; at < run.commands.length; at++) writer.bytes(run.commands[at]!);
 }
 
 /** The commands are views of the reader's input. */
@@ -240,9 +240,13 @@ function decodeRenewals(reader: BinaryReader): RenewalGroup {
 function estimateBytes(entry: LogEntry): number {
   let size = 64 + (entry.configuration?.length ?? 0) + 4 * (entry.newer?.keys.length ?? 0);
   for (const group of entry.renewals) size += 24 + group.leases.length * 4;
-  for (const run of entry.runs) {
-    size += 32;
-    for (const command of run.commands) size += command.length + 4;
-  }
+  for (const run of entry.runs) size += 32 + commandBytes(run);
   return size;
+}
+
+/** The most that a run's commands take when they are encoded. */
+export function commandBytes({ commands }: Run): number {
+  let bytes = 0;
+  for (let at = 0; at < commands.length; at++) bytes += commands[at]!.length + 4;
+  return bytes;
 }

@@ -173,7 +173,7 @@ export interface EventSink {
   changed?(): void;
   /**
    * True while no client waits for this sink's events, which may then be some milliseconds late.
-   * Read in every iteration. Defaults to false.
+   * Read every few milliseconds. Defaults to false.
    */
   readonly idle?: boolean;
 }

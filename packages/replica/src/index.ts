@@ -16,8 +16,6 @@ export { CheckpointChanges } from './checkpoint/checkpoint-changes.ts';
 export { readConfiguration } from './checkpoint/configuration-format.ts';
 export type { Client, ClientDescription, Connection, Flow } from './clients/client.ts';
 export { Clients } from './clients/clients.ts';
-export type { Estimate } from './scheduler/demand.ts';
-export type { Task } from './scheduler/tasks.ts';
 export * from './contract.ts';
 export type { CreateEngine, Engine } from './engine.ts';
 export type {
@@ -60,6 +58,8 @@ export { POSITION, type Position, readPosition } from './recovery/position-messa
 export { type MemberReplica, openReplica } from './replica.ts';
 export { LATENCY_BOUNDS_MS, NOT_TIMED, RequestMeter } from './request-meter.ts';
 export { backgroundSink } from './requests/subscribers.ts';
+export type { Estimate } from './scheduler/demand.ts';
+export type { Task } from './scheduler/tasks.ts';
 /** @public */
 export { clientsOf, quorumLossOf, readIndex } from './shorthands.ts';
 export { LocalCheckpoint } from './testing/local-checkpoint.ts';

@@ -17,6 +17,7 @@ import {
   levelError,
   type StateMachine,
 } from '@lockstep/state-machine';
+import type { Arrivals } from './arrivals/arrivals.ts';
 import { UndoneRecorder } from './backup/undone-recorder.ts';
 import {
   type CheckpointViewDone,
@@ -24,9 +25,7 @@ import {
   NO_VIEW,
 } from './checkpoint/checkpoint-views.ts';
 import { type HistoryDone, HistoryReader } from './checkpoint/history-reader.ts';
-import type { Arrivals } from './arrivals/arrivals.ts';
 import { Clients } from './clients/clients.ts';
-import type { Applying } from './scheduler/submitter.ts';
 import type {
   Caller,
   CommandWaiter,
@@ -49,6 +48,7 @@ import { QuorumTimer } from './membership/quorum-loss.ts';
 import { type ReplicaOptions, settingsOf } from './options.ts';
 import { type Recovered, type RecoveryHandlers, recover } from './recovery/recovery.ts';
 import { NEVER_LATE } from './requests/pending-commands.ts';
+import type { Applying } from './scheduler/submitter.ts';
 
 /** A read index belongs to the process, not to its incarnation. */
 const READER = { outlivesIncarnation: true };

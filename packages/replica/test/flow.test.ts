@@ -140,3 +140,10 @@ it('gives costly reads no more than their slice when iterations are slow and wri
   expect(reader.answers.length).toBeGreaterThan(5);
   expect(reader.answers.length, 'reads').toBeLessThan((iterations * sliceMs) / readMs + 3);
 });
+
+it('refuses to be asked for room outside a task', () => {
+  const time = new VirtualTime();
+  const clients = new Clients({ member: 1 }, { clock: time, scheduler: time });
+  const flow = clients.connect({ protocol: 'x', host: '10.0.0.1' }).newFlow();
+  expect(() => flow.maySubmit('put', 10)).toThrow('inside a task');
+});

@@ -2,6 +2,7 @@ import {
   BinaryFormatError,
   BinaryReader,
   BinaryWriter,
+  commandBytes,
   decodeRun,
   encodeRun,
   NONE,
@@ -75,7 +76,7 @@ function estimateBytes(message: PeerMessage): number {
       for (const entry of message.entries) sizeBytes += entry.data.length + 16;
       break;
     case 'forward':
-      for (const command of message.run.commands) sizeBytes += command.length + 4;
+      sizeBytes += commandBytes(message.run);
       break;
     case 'renew':
       sizeBytes += message.group.leases.length * 5;

@@ -1,4 +1,5 @@
 import type { Socket } from 'node:net';
+import { pauseFirmly } from '@lockstep/listener';
 import { BinaryFormatError, type MemberId } from '@lockstep/model';
 import type { RawData, WebSocket } from 'ws';
 import { decodeHandshake, encodeHandshake, type Handshake, refusal } from './handshake.ts';
@@ -78,6 +79,7 @@ export class Connection {
       this.#explainedBytes += PING_BYTES;
     });
     socket.on('pong', (payload) => this.#pong(payload.length > 0));
+    pauseFirmly(tcp);
     tcp.on('data', (chunk: Uint8Array) => this.#read(chunk));
     socket.on('error', (error) => {
       this.#reason ||= error.message;

@@ -25,6 +25,6 @@ function runSoon(): void {
   const callbacks = soon;
   soon = NONE;
   isRunning = true;
-  for (const callback of callbacks) callback();
+  for (let at = 0; at < callbacks.length; at++) callbacks[at]!();
   isRunning = false;
 }

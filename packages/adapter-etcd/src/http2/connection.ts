@@ -190,9 +190,10 @@ export class Http2Connection implements BudgetHolder {
     this.#socket.pause();
   }
 
-  readonly #readOn = (): void => this.#connection.read(this.#input?.length ?? 0, this.#step);
+  readonly #readOn = (): void => this.#connection.calls.run(this.#step);
 
   readonly #step = (): boolean => {
+    if (!this.#connection.mayParse(this.#input?.length ?? 0)) return true;
     if (!this.#connection.mayRead(this.#readOn)) return false;
     this.#read();
     if (this.#input !== undefined) return true;

@@ -24,7 +24,7 @@ function flushSoon(flush: () => void): void {
 function flushAll(): void {
   const due = flushes;
   flushes = NONE;
-  for (const flush of due) flush();
+  for (let at = 0; at < due.length; at++) due[at]!();
 }
 
 /**

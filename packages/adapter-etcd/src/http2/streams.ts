@@ -5,6 +5,7 @@ import { HTTP2_LIMITS } from './limits.ts';
 import type { Output } from './output.ts';
 import { ConnectionError, ErrorCode, FrameType, frame, uint32 } from './protocol.ts';
 import { Http2Stream, type StreamCarrier, type StreamListener } from './stream.ts';
+import { StreamTable } from './stream-table.ts';
 
 /** Returns the listener of a new stream. It must not respond before its `ready` is called. */
 export type OpenStream = (stream: Http2Stream, headers: Headers) => StreamListener;
@@ -19,7 +20,7 @@ export class Streams implements StreamCarrier {
   readonly output: Output;
   readonly #open: OpenStream;
   readonly #emptied: () => void;
-  readonly #streams = new Map<number, Http2Stream>();
+  readonly #streams = new StreamTable();
   readonly #left = new Set<number>();
   readonly #resets = new Allowance(HTTP2_LIMITS.resetsMax, HTTP2_LIMITS.resetsPerSecond);
   /** Streams that wait for a call of `ready`. */
@@ -44,14 +45,15 @@ export class Streams implements StreamCarrier {
     const touched = this.#touched;
     if (touched === undefined) return;
     this.#touched = undefined;
-    for (const stream of touched) {
+    for (let at = 0; at < touched.length; at++) {
+      const stream = touched[at]!;
       stream.isTouched = false;
       if (!stream.isOver) stream.listener.ready();
     }
   }
 
   forget(stream: Http2Stream): void {
-    this.#streams.delete(stream.id);
+    this.#streams.delete(stream);
     this.output.forget(stream);
     if (!stream.hasEnded) this.#leave(stream.id);
     stream.listener.closed();
@@ -60,7 +62,7 @@ export class Streams implements StreamCarrier {
 
   close(): void {
     this.isClosed = true;
-    for (const stream of [...this.#streams.values()]) stream.close();
+    for (const stream of this.#streams.all()) stream.close();
   }
 
   /** `size` includes padding. */
@@ -172,7 +174,7 @@ export class Streams implements StreamCarrier {
       const stream = new Http2Stream(id, this);
       const length = headers.get('content-length');
       if (length !== undefined) stream.announcedBytes = Number(length);
-      this.#streams.set(id, stream);
+      this.#streams.add(stream);
       stream.listener = this.#open(stream, headers);
       this.#touch(stream, isLast);
       return;

@@ -9,11 +9,16 @@ import { ETCD_ERRORS, type EtcdErrorName, etcdErrorOf } from '../wire/errors.ts'
  * Waits for one command and answers the client inside the call-back, so that the header's
  * revision is the one right after the command.
  */
-export class CommandReply<R extends { readonly kind: string }, S> implements CommandWaiter {
+export class CommandReply<R extends { readonly kind: string }, S, C = void>
+  implements CommandWaiter
+{
   readonly #done: Done<S>;
-  readonly #answer: (result: R, done: Done<S>) => void;
+  readonly #answer: (result: R, done: Done<S>, context: C) => void;
+  readonly #context: C;
 
-  constructor(done: Done<S>, answer: (result: R, done: Done<S>) => void) {
+  /** `context` spares a frequent call its own `answer`. */
+  constructor(done: Done<S>, answer: (result: R, done: Done<S>, context: C) => void, context?: C) {
+    this.#context = context as C;
     this.#done = done;
     this.#answer = answer;
   }
@@ -25,7 +30,7 @@ export class CommandReply<R extends { readonly kind: string }, S> implements Com
     }
     const result = outcome.result as R | Failure;
     if (isFailure(result)) this.#done(ETCD_ERRORS[result.error]);
-    else this.#answer(result, this.#done);
+    else this.#answer(result, this.#done, this.#context);
   }
 
   failed(error: LockstepError): void {

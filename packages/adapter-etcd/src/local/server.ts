@@ -2,7 +2,6 @@ import type { Audit, IsProtected, StartGate } from '@lockstep/listener';
 import {
   ANONYMOUS,
   BinaryWriter,
-  countLate,
   type LeaseHandle,
   LIMITS,
   writeCommandHead,
@@ -11,7 +10,6 @@ import type {
   Clients,
   Connection,
   Estimate,
-  Flow,
   ReadIndexWaiter,
   Replica,
   RequestMeter,
@@ -132,11 +130,8 @@ export class EtcdServer {
   hadLeader = false;
   #leaderlessSinceMs: number | undefined;
   #record: MemberRecord | undefined;
-  /** The command being written: its call, its kind, and why it must not be proposed. */
-  #call: Call | undefined;
-  #isRelease = false;
-  #kind = '';
-  #estimate: (() => Estimate) | undefined;
+  /** The command being written, and why it must not be proposed. */
+  #write: CallWaiter | undefined;
   #refusal: RpcError | undefined;
 
   constructor(
@@ -241,11 +236,9 @@ export class EtcdServer {
    * caller is authorized at apply.
    */
   command(procedure: number, call: Call, kind = KINDS.get(procedure) ?? 'etcd'): BinaryWriter {
-    this.#call = call;
-    this.#kind = kind;
-    this.#estimate = undefined;
-    this.#isRelease =
+    const isRelease =
       procedure === ProcedureId.DeleteRange || procedure === ProcedureId.LeaseRevoke;
+    this.#write = new CallWaiter(call, kind, isRelease);
     const caller = this.identity.principalOf(call);
     const known = typeof caller === 'number';
     this.#refusal = known ? undefined : rpcError(caller);
@@ -254,7 +247,7 @@ export class EtcdServer {
 
   /** Call it after `command`, if the command's cost depends on the stored data. */
   expect(estimate: () => Estimate): void {
-    this.#estimate = estimate;
+    this.#write!.estimate = estimate;
   }
 
   /** Proposes the command when that is fair, unless it is too large or its caller is unknown. */
@@ -262,27 +255,15 @@ export class EtcdServer {
     const size = writer.length;
     // The bytes are held only until apply, so they need no copy. This empties the writer.
     const command = writer.cut();
-    const call = this.#call!;
-    const estimate = this.#estimate;
-    this.#call = this.#estimate = undefined;
+    const write = this.#write!;
+    this.#write = undefined;
     if (this.#refusal !== undefined) refused(this.#refusal);
     else if (size > this.settings.requestBytesMax) refused(rpcError('REQUEST_TOO_LARGE'));
     else {
-      const connection = this.connectionOf(call);
-      const own = new CallWaiter(call, connection.client.input.before(0), waiter);
-      own.takesNothing = this.#isRelease;
-      const submit = (flow: Flow): void => {
-        // A release is still wanted. Other cancelled writes only add to an overload.
-        if (call.cancelled && !own.takesNothing) {
-          countLate('withdrawn');
-          refused(CANCELLED);
-          return;
-        }
-        waiter.submitted?.();
-        flow.submit(command, own, deferred);
-      };
-      if (!connection.write(this.#kind, size, submit, estimate))
-        refused(rpcError('TOO_MANY_REQUESTS'));
+      const connection = this.connectionOf(write.call);
+      write.arrival = connection.client.input.before(0);
+      write.encoded(command, waiter, refused, deferred);
+      if (!connection.write(write)) refused(rpcError('TOO_MANY_REQUESTS'));
     }
   }
 

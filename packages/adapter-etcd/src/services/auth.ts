@@ -113,11 +113,11 @@ export class AuthService {
         done(undefined, { header: server.header(), token: token! });
       }
     };
-    const isQueued = server
-      .connectionOf(call)
-      .write('etcd login', LOGIN_BYTES, (flow) =>
-        server.identity.tokens.issue(holder, issued, flow),
-      );
+    const isQueued = server.connectionOf(call).write({
+      kind: 'etcd login',
+      bytes: LOGIN_BYTES,
+      start: (flow) => server.identity.tokens.issue(holder, issued, flow),
+    });
     if (!isQueued) done(rpcError('TOO_MANY_REQUESTS'));
   }
 

@@ -3,7 +3,7 @@ import { changesMs, WORK } from '@lockstep/model';
 import type { Estimate } from '@lockstep/replica';
 import type { StateReader } from '@lockstep/state-machine';
 import { keysAtMost } from '@lockstep/state-machine';
-import type { TxnRequest } from '../gen/rpc.ts';
+import type { RequestOp, TxnRequest } from '../gen/rpc.ts';
 import { ETCD } from '../state/keyspace.ts';
 import { COST } from '../state/work.ts';
 import { keyRange } from '../wire/key-range.ts';
@@ -35,17 +35,21 @@ export const estimateTxn = (state: StateReader, request: TxnRequest): Estimate =
 });
 
 function txnMs(state: StateReader, { compare, success, failure }: TxnRequest): number {
-  const scanMs = (range: Keys | undefined): number =>
-    state.size(ETCD) < SMALL_STORE_KEYS ? 0 : keysIn(state, range) * SCANNED_KEY_MS;
   let ms = 0;
-  for (const one of compare) if (ms <= ENOUGH_MS) ms += scanMs(one);
-  for (const branch of [success, failure]) {
-    for (const { requestRange, requestDeleteRange, requestTxn } of branch) {
-      // Counting is work too, and more of it would change nothing.
-      if (ms > ENOUGH_MS) return ms;
-      ms += scanMs(requestRange) + changesMs(1 + keysIn(state, requestDeleteRange));
-      if (requestTxn !== undefined) ms += txnMs(state, requestTxn);
-    }
+  for (const one of compare) if (ms <= ENOUGH_MS) ms += scanMs(state, one);
+  return addBranch(state, failure, addBranch(state, success, ms));
+}
+
+function addBranch(state: StateReader, branch: readonly RequestOp[], beforeMs: number): number {
+  let ms = beforeMs;
+  for (const { requestRange, requestDeleteRange, requestTxn } of branch) {
+    // Counting is work too, and more of it would change nothing.
+    if (ms > ENOUGH_MS) break;
+    ms += scanMs(state, requestRange) + changesMs(1 + keysIn(state, requestDeleteRange));
+    if (requestTxn !== undefined) ms += txnMs(state, requestTxn);
   }
   return ms;
 }
+
+const scanMs = (state: StateReader, range: Keys | undefined): number =>
+  state.size(ETCD) < SMALL_STORE_KEYS ? 0 : keysIn(state, range) * SCANNED_KEY_MS;

@@ -102,15 +102,15 @@ export function guarded(server: EtcdServer, route: Route): Route {
     identity.principalOf(call) !== ANONYMOUS ||
     !isAllowed(request, call);
   if (route.kind === 'unary') {
-    const handler: UnaryHandler<unknown, unknown> = (request, call, done) => {
-      if (isChecked(request, call)) {
-        const noted: typeof done = (error, response) => {
-          if (error?.message === DENIED) noteRefusedWrites(identity.accessOf(call), route, request);
-          done(error, response);
-        };
-        admit(request, call, done, () => route.handler(request, call, noted));
-      } else route.handler(request, call, done);
+    const checked: UnaryHandler<unknown, unknown> = (request, call, done) => {
+      const noted: typeof done = (error, response) => {
+        if (error?.message === DENIED) noteRefusedWrites(identity.accessOf(call), route, request);
+        done(error, response);
+      };
+      admit(request, call, done, () => route.handler(request, call, noted));
     };
+    const handler: UnaryHandler<unknown, unknown> = (request, call, done) =>
+      (isChecked(request, call) ? checked : route.handler)(request, call, done);
     return { ...route, handler };
   }
   if (route.kind === 'server-stream') {

@@ -1,5 +1,6 @@
 import { BinaryReader, BinaryWriter } from '@lockstep/model';
-import { BudgetExceeded } from '@lockstep/state-machine';
+import type { Estimate } from '@lockstep/replica';
+import { BudgetExceeded, type StateReader } from '@lockstep/state-machine';
 import type {
   CompactionRequest,
   CompactionResponse,
@@ -206,15 +207,25 @@ export class KvService {
     const server = this.#server;
     const kind = request.rangeEnd.length === 0 ? undefined : 'etcd range delete';
     const writer = server.command(ProcedureId.DeleteRange, call, kind);
-    if (kind !== undefined) server.expect(() => estimateDelete(server.replica.state, request));
+    if (kind !== undefined) this.#expect(estimateDelete, request);
     writeDelete(writer, request);
-    const reply = new CommandReply<DeleteResult, DeleteRangeResponse>(done, (result) => {
-      const bytes = rowsBytes(result.previous);
-      if (bytes <= SMALL_REPLY_BYTES) done(undefined, deleteResponse(server.header(), result));
-      else answerLarge(server, call, bytes, longDelete(server.header(), result), done);
-    });
-    server.submit(writer, reply, done);
+    server.submit(writer, new CommandReply(done, this.#answerDelete, call), done);
   }
+
+  #expect<Q>(estimate: (state: StateReader, request: Q) => Estimate, request: Q): void {
+    this.#server.expect(() => estimate(this.#server.replica.state, request));
+  }
+
+  readonly #answerDelete = (
+    result: DeleteResult,
+    done: Done<DeleteRangeResponse>,
+    call: Call,
+  ): void => {
+    const server = this.#server;
+    const bytes = rowsBytes(result.previous);
+    if (bytes <= SMALL_REPLY_BYTES) done(undefined, deleteResponse(server.header(), result));
+    else answerLarge(server, call, bytes, longDelete(server.header(), result), done);
+  };
 
   txn(request: TxnRequest, call: Call, done: Done<TxnResponse>): void {
     const error = checkTxn(request, this.#server.settings.txnOperationsMax);
@@ -229,15 +240,13 @@ export class KvService {
     const server = this.#server;
     const kind = kindOf(request);
     const writer = server.command(ProcedureId.Txn, call, kind);
-    if (kind !== undefined) server.expect(() => estimateTxn(server.replica.state, request));
+    if (kind !== undefined) this.#expect(estimateTxn, request);
     writeTxn(writer, request);
-    const reply = new CommandReply<TxnResult, TxnResponse>(done, (result) =>
-      this.#answerTxn(result, call, done),
-    );
+    const reply = new CommandReply(done, this.#answerTxn, call);
     server.submit(writer, reply, done, joinsLongQueue(server.replica.state, request));
   }
 
-  #answerTxn(result: TxnResult, call: Call, done: Done<TxnResponse>): void {
+  readonly #answerTxn = (result: TxnResult, done: Done<TxnResponse>, call: Call): void => {
     const server = this.#server;
     const header = server.header();
     withHistory(server, call, incomplete(result), done, () => {
@@ -245,7 +254,7 @@ export class KvService {
       if (bytes <= SMALL_REPLY_BYTES) done(undefined, txnResponse(header, result));
       else answerLarge(server, call, bytes, longTxn(header, result), done);
     });
-  }
+  };
 
   /** A transaction that cannot write is answered from local state and never enters the log. */
   #readTxn(request: TxnRequest, call: Call, done: Done<TxnResponse>): void {
@@ -256,7 +265,7 @@ export class KvService {
       const access = this.#server.identity.accessOf(call);
       const result = readTransaction(this.#server.replica.state, operation, access);
       if (result.kind === 'failure') done(rpcError(result.error));
-      else this.#answerTxn(result, call, done);
+      else this.#answerTxn(result, done, call);
     });
   }
 

@@ -17,9 +17,9 @@ export function joinsLongQueue(state: StateReader, { compare, success }: TxnRequ
   if (success.length !== 2 || put === undefined || put.lease === 0n) return false;
   if (oldest?.sortTarget !== SortTarget.Create) return false;
   const range = keyRange(toByteString(oldest.key), toByteString(oldest.rangeEnd));
-  const key = toByteString(put.key);
-  if (!contains(range, key) || state.get(ETCD, key) !== undefined) return false;
   let ahead = 0;
   state.range(ETCD, range.from, range.to, () => ++ahead < LONG_QUEUE_CONTENDERS);
-  return ahead >= LONG_QUEUE_CONTENDERS;
+  if (ahead < LONG_QUEUE_CONTENDERS) return false;
+  const key = toByteString(put.key);
+  return contains(range, key) && state.get(ETCD, key) === undefined;
 }

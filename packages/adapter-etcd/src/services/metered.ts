@@ -1,5 +1,6 @@
 import { NOT_TIMED, type RequestMeter } from '@lockstep/replica';
 import * as api from '../wire/api.ts';
+import type { Done } from '../wire/call.ts';
 import type { Route } from '../wire/route.ts';
 
 /** These wait for another client's release, so their duration is not the member's latency. */
@@ -22,12 +23,14 @@ export function metered(route: Route, meter: RequestMeter | undefined): Route {
     handler: (request, call, done) => {
       const begun = meter.begin();
       if (begun === NOT_TIMED) handler(request, call, done);
-      else {
-        handler(request, call, (error, response) => {
-          meter.end(begun);
-          done(error, response);
-        });
-      }
+      else handler(request, call, timed(meter, begun, done));
     },
   };
 }
+
+const timed =
+  (meter: RequestMeter, begun: number, done: Done<unknown>): Done<unknown> =>
+  (error, response) => {
+    meter.end(begun);
+    done(error, response);
+  };

@@ -12,10 +12,10 @@ export function onceJoined(server: EtcdServer, route: Route): Route {
   const { replica } = server;
   if (route.always && route.rpc !== api.MAINTENANCE.status) return route;
   if (route.kind === 'unary') {
-    const handler: UnaryHandler<unknown, unknown> = (request, call, done) => {
-      if (replica.joined) route.handler(request, call, done);
-      else server.readIndex(() => route.handler(request, call, done), done);
-    };
+    const later: UnaryHandler<unknown, unknown> = (request, call, done) =>
+      server.readIndex(() => route.handler(request, call, done), done);
+    const handler: UnaryHandler<unknown, unknown> = (request, call, done) =>
+      (replica.joined ? route.handler : later)(request, call, done);
     return { ...route, handler };
   }
   if (route.kind === 'server-stream') {

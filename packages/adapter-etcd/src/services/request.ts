@@ -158,19 +158,19 @@ const latin1 = (bytes: Buffer): ByteString => bytes.toString('latin1');
 
 /** True when no branch can write, so that the transaction need not enter the log. */
 export function isReadOnly(request: TxnRequest): boolean {
-  return everyRange(request, () => true);
+  return everyOperation(request, isRead);
 }
+
+const isRead = ({ requestRange, requestTxn }: RequestOp): boolean =>
+  requestTxn === undefined ? requestRange !== undefined : isReadOnly(requestTxn);
 
 /** True when every read of a read-only transaction asks for local state. */
 export function isSerializable(request: TxnRequest): boolean {
-  return everyRange(request, (range) => range.serializable);
+  return everyOperation(request, isLocalRead);
 }
 
-/** True if all operations, including nested ones, are reads that pass `test`. */
-function everyRange(request: TxnRequest, test: (range: RangeRequest) => boolean): boolean {
-  const passes = ({ requestRange, requestTxn }: RequestOp): boolean => {
-    if (requestTxn !== undefined) return everyRange(requestTxn, test);
-    return requestRange !== undefined && test(requestRange);
-  };
-  return request.success.every(passes) && request.failure.every(passes);
-}
+const isLocalRead = ({ requestRange, requestTxn }: RequestOp): boolean =>
+  requestTxn === undefined ? requestRange?.serializable === true : isSerializable(requestTxn);
+
+const everyOperation = (request: TxnRequest, test: (one: RequestOp) => boolean): boolean =>
+  request.success.every(test) && request.failure.every(test);

@@ -72,10 +72,10 @@ export function onceStarted(server: EtcdServer, route: Route): Route {
     });
   };
   if (route.kind === 'unary') {
-    const handler: UnaryHandler<unknown, unknown> = (request, call, done) => {
-      if (!mustWait(call, request)) route.handler(request, call, done);
-      else hold(call, request, () => route.handler(request, call, done), done);
-    };
+    const later: UnaryHandler<unknown, unknown> = (request, call, done) =>
+      hold(call, request, () => route.handler(request, call, done), done);
+    const handler: UnaryHandler<unknown, unknown> = (request, call, done) =>
+      (mustWait(call, request) ? later : route.handler)(request, call, done);
     return { ...route, handler };
   }
   if (route.kind === 'server-stream') {

@@ -16,6 +16,16 @@ const RENEWAL_BYTES_MAX = 256;
 const BY_HOLDER: Estimate = { dataMs: 0, isByHolder: true };
 const LEASES_PRUNED_MIN = 64;
 
+/** A command that waits for room in the log. */
+export interface Write {
+  readonly kind: string;
+  readonly bytes: number;
+  /** Called at each try. */
+  readonly estimate?: (() => Estimate) | undefined;
+  next?: Write | undefined;
+  start(flow: Flow): void;
+}
+
 /**
  * One connection as the scheduler sees it. Its calls have no order among each other, so each kind
  * of work has its own flow: a renewal or a small read never waits for the log or for a large read.
@@ -46,6 +56,8 @@ export class ClientConnection {
   #writes: Flow | undefined;
   #events: Flow | undefined;
   #replies: FairGate | undefined;
+  #firstWrite: Write | undefined;
+  #lastWrite: Write | undefined;
   #waitingBytes = 0;
   #readAheadBytes = 0;
   #readOn: (() => void) | undefined;
@@ -91,11 +103,15 @@ export class ClientConnection {
 
   /** Runs `task` in `calls`, to read input of this size. */
   read(bytes: number, task: Task): void {
-    const { calls } = this;
+    this.calls.run(() => !this.mayParse(bytes) || task());
+  }
+
+  /** Asks, in a task of `calls`, before reading input of this size. */
+  mayParse(bytes: number): boolean {
     // The input is not parsed yet, but on a connection that renews leases it may be a renewal.
-    if (this.#leases === undefined || bytes > RENEWAL_BYTES_MAX)
-      calls.read('etcd input', bytes, task);
-    else calls.run(() => !calls.mayRun('etcd renewal', 0, BY_HOLDER) || task());
+    return this.#leases === undefined || bytes > RENEWAL_BYTES_MAX
+      ? this.calls.mayRun('etcd input', bytes)
+      : this.calls.mayRun('etcd renewal', 0, BY_HOLDER);
   }
 
   /** The writes that its client has just sent still start. */
@@ -109,31 +125,40 @@ export class ClientConnection {
     this.client.bytesIn += bytes;
   }
 
-  /** Runs `submit` when the log has room. Returns false instead if too much waits already. */
-  write(
-    kind: string,
-    bytes: number,
-    submit: (flow: Flow) => void,
-    estimate?: () => Estimate,
-  ): boolean {
+  /** Starts the write when the log has room. Returns false instead if too much waits already. */
+  write(write: Write): boolean {
     if (this.#waitingBytes > WAITING_BYTES_MAX) return false;
-    const flow = this.writes;
-    const readAhead = bytes > SMALL_WRITE_BYTES_MAX ? 0 : bytes + WRITE_OVERHEAD_BYTES;
-    this.#waitingBytes += bytes;
-    this.#readAheadBytes += readAhead;
-    const start = (): void => {
-      this.#waitingBytes -= bytes;
-      this.#readAheadBytes -= readAhead;
-      submit(flow);
-      const readOn = this.#readOn;
-      if (readOn !== undefined && this.#readAheadBytes < READ_AHEAD_BYTES_MAX) {
-        this.#readOn = undefined;
-        readOn();
-      }
-    };
-    flow.write(kind, bytes, start, estimate);
+    this.#countWaiting(write, 1);
+    if (this.#lastWrite === undefined) this.#firstWrite = write;
+    else this.#lastWrite.next = write;
+    this.#lastWrite = write;
+    this.writes.run(this.#startWrite);
     return true;
   }
+
+  #countWaiting({ bytes }: Write, sign: 1 | -1): void {
+    this.#waitingBytes += sign * bytes;
+    if (bytes <= SMALL_WRITE_BYTES_MAX)
+      this.#readAheadBytes += sign * (bytes + WRITE_OVERHEAD_BYTES);
+  }
+
+  /** The flow has this task once for each waiting write. */
+  readonly #startWrite = (): boolean => {
+    const write = this.#firstWrite!;
+    const flow = this.writes;
+    if (!flow.maySubmit(write.kind, write.bytes, Infinity, write.estimate?.())) return true;
+    this.#firstWrite = write.next;
+    if (write.next === undefined) this.#lastWrite = undefined;
+    write.next = undefined;
+    this.#countWaiting(write, -1);
+    write.start(flow);
+    const readOn = this.#readOn;
+    if (readOn !== undefined && this.#readAheadBytes < READ_AHEAD_BYTES_MAX) {
+      this.#readOn = undefined;
+      readOn();
+    }
+    return false;
+  };
 
   /** Whether more input may be read. After false, `readOn` is called when it may. */
   mayRead(readOn: () => void): boolean {

@@ -9,12 +9,14 @@ import { tooLarge } from '../wire/errors.ts';
 import { error, NULL_ARRAY } from '../wire/reply.ts';
 import { mayRunScript, NOT_AN_ADMINISTRATOR, withAdminRight } from './administration.ts';
 import { admit, EXEC_ABORT, isErrorReply, onlyReads, RUNS_IN_MULTI, reject } from './admission.ts';
-import { type Authentication } from './authentication.ts';
-import { Call, LoggedCall, NO_COMMAND, ReadBatch, ReadCall } from './call.ts';
+import type { Authentication } from './authentication.ts';
+import { LoggedCall, NO_COMMAND, ReadBatch, ReadCall } from './call.ts';
 import { kindOf, kindOfTransaction } from './command-kind.ts';
 import { encodeCommand } from './held-commands.ts';
 import { HeldRun } from './held-run.ts';
 import type { Cost } from './large-commands.ts';
+import { LocalCalls } from './local-calls.ts';
+import { mayOpenLease, type OpenCalls, type Parts } from './open-calls.ts';
 import type { Preconditions } from './preconditions.ts';
 import type { ReadTracking } from './read-tracking.ts';
 import type { ReplyQueue } from './reply-queue.ts';
@@ -22,8 +24,6 @@ import type { RedisServer } from './server.ts';
 import type { Session } from './session.ts';
 import { needsSlicedKeys } from './tenant-keys.ts';
 import { Wait } from './wait.ts';
-import { LocalCalls } from './local-calls.ts';
-import { mayOpenLease, type OpenCalls, type Parts } from './open-calls.ts';
 
 /** The limit on an EXEC with the lock names that CLIENT FENCE adds. It fits a peer frame. */
 const GUARDED_BYTES_MAX = 3 * FULL_LIMITS.bytes;
@@ -61,7 +61,8 @@ export class Dispatcher {
   }
 
   mayStart(): boolean {
-    if (this.#session.closed || this.#replies.ending || this.#calls.blocking !== undefined) return false;
+    if (this.#session.closed || this.#replies.ending || this.#calls.blocking !== undefined)
+      return false;
     return this.#replies.hasRoom && !this.#preconditions.isWaiting;
   }
 
@@ -79,7 +80,8 @@ export class Dispatcher {
   #start(request: Request): boolean {
     const session = this.#session;
     const size = request.sizeBytes;
-    if (this.#calls.listening.delays(request) || this.#preconditions.awaitsJoining(request)) return false;
+    if (this.#calls.listening.delays(request) || this.#preconditions.awaitsJoining(request))
+      return false;
     const unwelcome = this.#auth.useCertificate();
     if (unwelcome !== undefined) {
       this.#calls.endWith(unwelcome, size);
@@ -93,7 +95,11 @@ export class Dispatcher {
     }
     if (isErrorReply(spec)) {
       if (spec === NOT_AN_ADMINISTRATOR && this.#preconditions.awaitsTrust()) return false;
-      this.#calls.answer(NO_COMMAND, this.#preconditions.failure ?? reject(session, request, spec), size);
+      this.#calls.answer(
+        NO_COMMAND,
+        this.#preconditions.failure ?? reject(session, request, spec),
+        size,
+      );
       return true;
     }
     if (this.#preconditions.delays(spec, request)) return false;
@@ -157,14 +163,14 @@ export class Dispatcher {
   /** A large command is only encoded now. It asks for room when it is sent. */
   #maySubmit(spec: SessionCommand, request: Request): boolean {
     const { sizeBytes } = request;
-    if (this.#isLarge({ spec, sizeBytes })) return this.#session.mayRun('redis large', sizeBytes);
+    if (this.#isLarge(spec, sizeBytes)) return this.#session.mayRun('redis large', sizeBytes);
     const estimate = this.#calls.estimates.ofRequest(spec, request);
     return this.#session.maySubmit(kindOf(spec, request), sizeBytes, estimate);
   }
 
   #maySubmitAll(spec: SessionCommand, transaction: OpenTransaction): boolean {
     const { sizeBytes, held } = transaction;
-    if (this.#isLarge({ spec, sizeBytes })) return this.#session.mayRun('redis large', sizeBytes);
+    if (this.#isLarge(spec, sizeBytes)) return this.#session.mayRun('redis large', sizeBytes);
     const estimate = this.#calls.estimates.ofCommands(held, this.#session.db);
     return this.#session.maySubmit(kindOfTransaction(transaction), sizeBytes, estimate);
   }
@@ -186,7 +192,7 @@ export class Dispatcher {
     const sender = mayRunScript(spec) ? withAdminRight(session, identity) : identity;
     const command = encodeCommand(session, sender, this.#core.encoder, readOnly, spec, request);
     if (!readOnly) this.#calls.pipeline.wrote(call);
-    if (!this.#isLarge(call)) this.#enter(call, command);
+    if (!this.#isLarge(spec, size)) this.#enter(call, command);
     else {
       // The request does not stay valid for as long as the parts take.
       const { dataMs, possibleMs } = this.#calls.estimates.ofRequest(spec, request);
@@ -196,7 +202,7 @@ export class Dispatcher {
   }
 
   /** A request of this size leaves its connection no room, so no later one overtakes its parts. */
-  #isLarge({ sizeBytes, spec }: Pick<Call, 'sizeBytes' | 'spec'>): boolean {
+  #isLarge(spec: SessionCommand, sizeBytes: number): boolean {
     if (sizeBytes < LIMITS.connectionBytesInFlightMax || spec.blocks !== undefined) return false;
     return this.#session.server.replica.state.featureLevel >= SINCE.commandParts;
   }
@@ -250,14 +256,20 @@ export class Dispatcher {
       this.#calls.answer(spec, tooLarge(size, GUARDED_BYTES_MAX), 0);
       return;
     }
-    const call = new LoggedCall(this.#calls, this.#calls.base(spec, size), session.db, undefined, run);
+    const call = new LoggedCall(
+      this.#calls,
+      this.#calls.base(spec, size),
+      session.db,
+      undefined,
+      run,
+    );
     // Later requests must wait for the changes that EXEC makes to the connection.
     if (run.hasOwn) this.#calls.blocking = call;
     const { client, commands, steps } = run;
     const args = { client, watched, posted, commands, turns: steps };
     const command = encodeTransaction(this.#core.encoder, session.principal, args);
     this.#calls.pipeline.wrote(call);
-    if (!this.#isLarge(call)) this.#enter(call, command);
+    if (!this.#isLarge(spec, size)) this.#enter(call, command);
     else {
       const estimate = this.#calls.estimates.ofCommands(held, session.db);
       this.#enter(call, command, { kind: kindOfTransaction(transaction), estimate });

@@ -37,9 +37,11 @@ const wordsMs = (spec: SessionCommand, words: number): number =>
 /** Saves copying a script's source and its arguments. */
 function wordsOf(spec: SessionCommand, request: Request): ByteString[] {
   if (!mayRunScript(spec)) return request.argv();
-  const words = ['', '', request.argument(2)];
-  const end = Math.min(request.count, 3 + Number(words[2]));
-  while (words.length < end) words.push(request.argument(words.length));
+  const keyCount = request.argument(2);
+  const words = new Array<ByteString>(
+    Math.min(request.count, 3 + Math.max(0, Number(keyCount) | 0)),
+  );
+  for (let at = 0; at < words.length; at++) words[at] = at < 2 ? '' : request.argument(at);
   return words;
 }
 
@@ -138,7 +140,8 @@ export class Estimates implements Sizes {
   }
 
   #add(estimate: RequestEstimate, outer: SessionCommand, words: readonly ByteString[]): void {
-    let [spec, argv] = [outer, words];
+    let spec = outer;
+    let argv = words;
     for (let depth = 0; spec.wraps !== undefined && depth < WRAPPERS_MAX; depth++) {
       argv = argv.slice(spec.wraps(argv));
       const inner = argv.length === 0 ? undefined : this.#resolve(argv);

@@ -7,11 +7,11 @@ import { type Authentication, recordDeniedLogin } from './authentication.ts';
 import { Call } from './call.ts';
 import { runLocal } from './held-commands.ts';
 import { changesListening } from './listening.ts';
+import type { OpenCalls, Parts } from './open-calls.ts';
 import type { ReplyQueue } from './reply-queue.ts';
 import type { RedisServer } from './server.ts';
 import type { Session } from './session.ts';
 import { listKeysInSlices } from './tenant-keys.ts';
-import type { OpenCalls, Parts } from './open-calls.ts';
 
 /** Runs the commands that this member answers by itself. A method returns false if one must wait. */
 export class LocalCalls {
@@ -48,7 +48,8 @@ export class LocalCalls {
   }
 
   #listen(spec: SessionCommand, request: Request, size: number): boolean {
-    if (!this.#calls.listening.hasRoomFor(size) || !this.#session.mayRun(spec.name, size)) return false;
+    if (!this.#calls.listening.hasRoomFor(size) || !this.#session.mayRun(spec.name, size))
+      return false;
     this.#session.lastCommand = spec.name;
     this.#calls.listening.add(new Call(this.#calls.base(spec, size)), request.argv());
     return true;
@@ -90,7 +91,9 @@ export class LocalCalls {
     if (this.#calls.logged > 0 || this.#calls.reading > 0) return false;
     this.#session.lastCommand = spec.name;
     const call = this.#calls.block(spec, size);
-    listKeysInSlices(this.#session, request.argument(1), (reply) => this.#calls.settle(call, reply));
+    listKeysInSlices(this.#session, request.argument(1), (reply) =>
+      this.#calls.settle(call, reply),
+    );
     return true;
   }
 }

@@ -5,10 +5,25 @@ import type { SessionCommand } from '../local/client-session.ts';
 import { encodeWords } from '../procedures/encoding.ts';
 import { CommandExecution, performRead } from '../procedures/execution.ts';
 import type { RequestParser } from '../wire/codec.ts';
-import { bridgedBecause, NO_LEADER, OVER_BUDGET, outOfMemory, replyOf, TENANT_DENIED } from '../wire/errors.ts';
+import {
+  bridgedBecause,
+  NO_LEADER,
+  OVER_BUDGET,
+  outOfMemory,
+  replyOf,
+  TENANT_DENIED,
+} from '../wire/errors.ts';
 import { error, isQueued, type Reply } from '../wire/reply.ts';
-import { type Authentication } from './authentication.ts';
-import { Call, type CallBase, type CallOwner, LoggedCall, NO_COMMAND, ReadBatch, ReadCall } from './call.ts';
+import type { Authentication } from './authentication.ts';
+import {
+  Call,
+  type CallBase,
+  type CallOwner,
+  LoggedCall,
+  NO_COMMAND,
+  type ReadBatch,
+  type ReadCall,
+} from './call.ts';
 import { Estimates } from './estimates.ts';
 import { completedReply } from './held-commands.ts';
 import { Listening } from './listening.ts';
@@ -22,7 +37,7 @@ import type { ReplyQueue } from './reply-queue.ts';
 import type { RedisServer } from './server.ts';
 import type { Session } from './session.ts';
 import type { SessionLease } from './session-lease.ts';
-import { Wait, type WaitOwner } from './wait.ts';
+import type { Wait, WaitOwner } from './wait.ts';
 
 /** The parts of a session that its commands use. */
 export interface Parts {
@@ -71,7 +86,9 @@ export class OpenCalls implements CallOwner, ReadQueueOwner, WaitOwner {
     this.#tracking = parts.tracking;
     this.#lease = parts.lease;
     this.estimates = new Estimates(session);
-    this.listening = new Listening(session, parts.replies, (call, reply) => this.#complete(call, reply));
+    this.listening = new Listening(session, parts.replies, (call, reply) =>
+      this.#complete(call, reply),
+    );
     this.#reads = new ReadQueue(this, session.flow, this.estimates);
     this.pipeline = new Pipeline(session, parts.parser);
   }

@@ -45,8 +45,13 @@ export class Preconditions {
     const { replica } = this.#core.context;
     if (replica.joined || this.#hasWaited) return false;
     if (PROBES.test(request.argument(0))) return false;
+    this.#awaitReadIndex();
+    return true;
+  }
+
+  #awaitReadIndex(): void {
     this.isWaiting = true;
-    replica.readIndex({
+    this.#core.context.replica.readIndex({
       reached: () => this.#afterWaiting(),
       failed: (failure) => {
         const reply = replyOf(failure);
@@ -54,7 +59,6 @@ export class Preconditions {
         else this.#afterWaiting(reply);
       },
     });
-    return true;
   }
 
   /** Before its first refusal for lack of trust, a connection waits until its user is known. */
@@ -72,7 +76,8 @@ export class Preconditions {
     if (this.#isPaused(spec, request)) return true;
     if (spec.name === 'exec' && this.#awaitsWatchedKeys()) return true;
     if (spec.name === 'client|unblock') return this.#awaitsBlocking(request);
-    return this.#awaitsSubscribers(spec);
+    const mayAsk = spec.name === 'exec' || spec.seesSubscribers !== undefined;
+    return mayAsk && this.#awaitsSubscribers(spec);
   }
 
   #afterWaiting(failure?: Reply): void {
@@ -117,7 +122,6 @@ export class Preconditions {
   /** Delays a reply about subscribers until this member has every confirmed subscription. */
   #awaitsSubscribers(spec: SessionCommand): boolean {
     const { open } = this.#session.multi;
-    if (spec.seesSubscribers === undefined && open === undefined) return false;
     if (this.#hasWaited || (open !== undefined && spec.name !== 'exec')) return false;
     const { announcer, context } = this.#core;
     const wants = (open?.held ?? [{ spec }]).map((one) => one.spec.seesSubscribers);

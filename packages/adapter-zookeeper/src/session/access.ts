@@ -143,7 +143,10 @@ export class Access {
     if (rule === 'anyone') return request;
     if (tenant === undefined) return NO_AUTH;
     if (rule === 'session') return this.#isSessionForeign(tenant) ? NO_AUTH : request;
-    if (rule !== 'paths') return NO_AUTH;
+    return rule === 'paths' ? this.#confine(tenant, request) : NO_AUTH;
+  }
+
+  #confine(tenant: Tenant, request: Request): Request {
     const mayWatch = (): boolean => this.#gate.mayWatch(this.principal);
     const refused = (path: ByteString): void =>
       this.#gate.noteRefusal(tenant, ZOOKEEPER_NAMES, path);

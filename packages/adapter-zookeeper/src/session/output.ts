@@ -131,10 +131,11 @@ export class Output implements Consumer {
     const isShort = this.frames.length <= PAID_BYTES_MAX && this.events.bytes === 0;
     const isPaid = this.#isPaid && isShort && this.#session.isOpen;
     this.#isPaid = true;
-    if (isPaid) {
-      this.#step();
-      return;
-    }
+    if (isPaid) this.#step();
+    else this.#sendInTurn(isShort);
+  }
+
+  #sendInTurn(isShort: boolean): void {
     // The reply to a ping confirms a renewal, so it does not queue with a crowd's watch events.
     if (isShort && this.#pings > 0) {
       const estimate = { dataMs: 0, isByHolder: this.#session.hasNodes };

@@ -244,7 +244,7 @@ export class Server implements EventSink {
   readonly #sendDirty = (): void => {
     const dirty = this.#dirty!;
     this.#dirty = undefined;
-    for (const output of dirty) output.send();
+    for (let at = 0; at < dirty.length; at++) dirty[at]!.send();
   };
 
   /**

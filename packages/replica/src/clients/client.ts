@@ -1,10 +1,10 @@
 import type { ByteString, LeaseHandle } from '@lockstep/model';
 import type { Arrivals } from '../arrivals/arrivals.ts';
-import { NEW_SCRIPT_MS } from '../scheduler/demand.ts';
+import { InputArrivals } from '../arrivals/input-arrivals.ts';
 import type { Account, FlowHost } from '../scheduler/account.ts';
+import { NEW_SCRIPT_MS } from '../scheduler/demand.ts';
 import { Flow as ScheduledFlow } from '../scheduler/flow.ts';
 import type { Group } from '../scheduler/resource.ts';
-import { InputArrivals } from '../arrivals/input-arrivals.ts';
 
 /** What an adapter knows of one connection. `describe` must be cheap, except for `leases`. */
 export interface Connection {

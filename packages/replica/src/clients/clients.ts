@@ -1,11 +1,11 @@
 import { LIMITS, type MemberId, type Sequence } from '@lockstep/model';
 import type { AppliedTransaction } from '@lockstep/state-machine';
-import { Client, type ClientHost, type Connection } from './client.ts';
 import { FlowScheduler, type SchedulerPorts } from '../scheduler/flow-scheduler.ts';
 import { type Member, TURN_GOSSIP } from '../scheduler/member-turns.ts';
 import type { Group } from '../scheduler/resource.ts';
 import { Submitted } from '../scheduler/submitted.ts';
 import type { Submitter } from '../scheduler/submitter.ts';
+import { Client, type ClientHost, type Connection } from './client.ts';
 
 /** A member's connections of all protocols, and the scheduler that divides its work among them. */
 export class Clients {

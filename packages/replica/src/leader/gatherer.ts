@@ -154,6 +154,7 @@ export class Gatherer {
 
   #reportDepartures(leader: MemberId, nowMs: number): void {
     const { forwarder, outbox, settings, machine, arrivals } = this.#host;
+    if (!forwarder.reports.isDue(nowMs)) return;
     const silentAgeMs = machine.option(LATE_REQUEST_AGE_OPTION);
     const circumstances = { nowMs, silentAgeMs, disruptedMs: arrivals.disruptedMs };
     const departures = forwarder.reports.take(forwarder.incarnation, circumstances);
@@ -190,8 +191,7 @@ export class Gatherer {
       const arrival = this.#datesRuns ? forwarder.arrivalOf(run) : undefined;
       if (leader === settings.member) this.#proposer.queue.push(run, arrival, nowMs);
       else outbox.add(leader, { kind: 'forward', run, arrival });
-      forwarder.markSent(run, nowMs);
-      for (const command of run.commands) bytesLeft -= command.length + 8;
+      bytesLeft -= forwarder.markSent(run, nowMs) + 8 * run.commands.length;
       commandsLeft -= run.commands.length;
     }
     if (forwarder.hasMore) this.#host.wake();

@@ -2,13 +2,19 @@ import { invariant, NONE, Queue, withItem } from '@lockstep/model';
 import type { AppendTask } from '@lockstep/raft';
 import type { LogStore } from '@lockstep/storage';
 
+interface Loop {
+  wake(): void;
+  /** Nothing is being written any more. */
+  logged(): void;
+}
+
 /**
  * Passes an iteration's append tasks to the log, and collects the durable ones for the next. A task
  * with only a commit index waits for the next task or tick, since nothing depends on it.
  */
 export class LogAppender {
   readonly #log: LogStore;
-  readonly #wake: () => void;
+  readonly #loop: Loop;
   readonly #tasks = new Queue<AppendTask>();
   #hint: AppendTask | undefined;
   /** Tasks given to the log and not yet durable, oldest first. */
@@ -17,9 +23,9 @@ export class LogAppender {
   #lastDurable = 0;
   #durable: readonly AppendTask[] = NONE;
 
-  constructor(log: LogStore, wake: () => void) {
+  constructor(log: LogStore, loop: Loop) {
     this.#log = log;
-    this.#wake = wake;
+    this.#loop = loop;
   }
 
   /** How long the oldest append has waited for the disk. A pause of the process is one tick. */
@@ -62,7 +68,9 @@ export class LogAppender {
     this.#lastDurable = Math.max(this.#lastDurable, sequence);
     invariant(task.sequence <= this.#lastDurable, 'an append counts as durable before it is');
     this.#durable = withItem(this.#durable, task);
-    if (task.mustSync) this.#wake();
+    if (!task.mustSync) return;
+    if (this.#writing.length > 0 || task.snapshot !== undefined) this.#loop.wake();
+    else this.#loop.logged();
   };
 
   /** Tasks that became durable since the last call, in order. Their messages may now be sent. */

@@ -8,13 +8,17 @@ import {
   type Timer,
 } from '@lockstep/model';
 import type { Ready } from '@lockstep/raft';
-import type { LoopControl } from '../host.ts';
 import { hastenFirstElection } from '../leader/first-election.ts';
 import { ApplyLag } from '../requests/apply-lag.ts';
 import { BusyHeartbeats } from './busy-heartbeats.ts';
 import { DeferralTimer } from './deferral-timer.ts';
-import { Parts, type Startup } from './parts.ts';
+import { type LoopInputs, Parts, type Startup } from './parts.ts';
 import { PeerInput } from './peer-input.ts';
+
+const onlySends = (ready: Ready): boolean =>
+  ready.soft === undefined &&
+  ready.append?.mustSync !== true &&
+  ready.committed.length + ready.readStates.length + ready.readsDropped.length === 0;
 
 /**
  * A member's loop. Inputs only enqueue work and wake it. Each iteration steps the inputs, ticks,
@@ -23,7 +27,7 @@ import { PeerInput } from './peer-input.ts';
  *
  * Invariants:
  * - Iterations never overlap or nest. `wake` only schedules one, and work that an iteration leaves
- *   over schedules the next.
+ *   over schedules the next. A durable append is the one input that may not wait: see `logged`.
  * - A message that must hold after a crash, such as a vote or an acknowledgement of entries, is
  *   sent only after its append is durable (`#stepAppended`). That includes messages to this member
  *   itself. Other messages leave before the append, so that the members' disks work in parallel.
@@ -34,7 +38,7 @@ import { PeerInput } from './peer-input.ts';
  *   appended or applied.
  * - An exception in an iteration stops the member, because its state may be half changed.
  */
-export class Loop implements LoopControl {
+export class Loop implements LoopInputs {
   readonly parts: Parts;
   /** Called at the end of each iteration: serving, contact or leader may have changed. */
   afterIteration: () => void = () => {};
@@ -57,7 +61,9 @@ export class Loop implements LoopControl {
   /** When this member or another last reported that its apply is behind. */
   #behindMs = Number.NEGATIVE_INFINITY;
   #posted = false;
+  #isIterating = false;
   #applyDueMs = 0;
+  #idlenessDueMs = 0;
   #tickDue = false;
   #tickTimer: Timer | undefined;
 
@@ -125,13 +131,50 @@ export class Loop implements LoopControl {
 
   readonly #drain = (): void => {
     this.#posted = false;
+    this.#run(this.#iterate);
+  };
+
+  /**
+   * The log has written all that it was given. Unless an iteration is due anyway, the messages that
+   * waited for that leave at once. A lone write thus takes one iteration at each member, not two.
+   */
+  logged(): void {
+    if (this.#posted || this.#isIterating || this.parts.pausedFor !== undefined) this.wake();
+    else this.#run(this.#acknowledge);
+  }
+
+  #run(step: (this: Loop) => void): void {
     if (this.stopped) return;
+    this.#isIterating = true;
     try {
-      this.#iterate();
+      step.call(this);
     } catch (error) {
       this.fatal(error as Error);
     }
-  };
+    this.#isIterating = false;
+  }
+
+  #acknowledge(): void {
+    const { nowMs } = this.parts;
+    this.#stepAppended(nowMs);
+    if (this.#replicate(nowMs)) this.wake();
+  }
+
+  /** Takes the engine's work, and sends its messages. True if there was any other work. */
+  #replicate(nowMs: number): boolean {
+    const { parts } = this;
+    const { engine } = parts;
+    let hasOtherWork = false;
+    if (!parts.trust.mayVote) parts.repair.checkCampaign();
+    while (engine.hasReady()) {
+      const ready = engine.ready();
+      this.#work(ready, nowMs);
+      hasOtherWork ||= !onlySends(ready);
+    }
+    this.#flush(nowMs);
+    this.#deferrals.arm(nowMs);
+    return hasOtherWork;
+  }
 
   #iterate(): void {
     const { parts } = this;
@@ -160,10 +203,7 @@ export class Loop implements LoopControl {
     parts.gatherer.gather(nowMs);
     parts.reader.ask(engine);
     this.#deferrals.release(nowMs);
-    if (!parts.trust.mayVote) parts.repair.checkCampaign();
-    while (engine.hasReady()) this.#work(engine.ready(), nowMs);
-    this.#flush(nowMs);
-    this.#deferrals.arm(nowMs);
+    this.#replicate(nowMs);
     parts.appender.write();
     const applied = parts.machine.appliedIndex;
     const more = !this.#postponesApply(nowMs) && this.#heartbeats.during(parts.applier);
@@ -181,9 +221,17 @@ export class Loop implements LoopControl {
     parts.reader.applied(appliedIndex);
     parts.transfers.settle(nowMs);
     this.afterIteration();
-    if (parts.settings.deferralMs) parts.idleMembers.update(parts.subscribers.listening, nowMs);
+    this.#updateIdleness(nowMs);
     if (more) this.#applyDueMs = 0;
     if (more || engine.hasReady()) this.wake();
+  }
+
+  /** Asking every subscriber is costly, and an idle member's events may be this late anyway. */
+  #updateIdleness(nowMs: number): void {
+    const { settings, idleMembers, subscribers } = this.parts;
+    if (!settings.deferralMs || nowMs < this.#idlenessDueMs) return;
+    this.#idlenessDueMs = nowMs + settings.deferralMs;
+    idleMembers.update(subscribers.listening, nowMs);
   }
 
   /**

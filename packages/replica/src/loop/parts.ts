@@ -2,8 +2,8 @@ import type { LinkInfo, MemberId } from '@lockstep/model';
 import type { Configuration } from '@lockstep/raft';
 import type { StateMachine } from '@lockstep/state-machine';
 import type { LogStore } from '@lockstep/storage';
-import type { CheckpointWriter } from '../checkpoint/checkpoint-writer.ts';
 import { Arrivals } from '../arrivals/arrivals.ts';
+import type { CheckpointWriter } from '../checkpoint/checkpoint-writer.ts';
 import type { Clients } from '../clients/clients.ts';
 import type { CreateEngine, Engine } from '../engine.ts';
 import type { Consensus, Data, Host, LoopControl, Peers, Requests, Trust } from '../host.ts';
@@ -49,6 +49,10 @@ export interface Startup {
   readonly settings: Settings;
   readonly recovered: Recovered;
   readonly handlers: RecoveryHandlers;
+}
+
+export interface LoopInputs extends LoopControl {
+  logged(): void;
 }
 
 /** Builds the parts of a member, connects them, and holds the state that they share. */
@@ -100,7 +104,7 @@ export class Parts implements Host, Peers, Consensus, Data, Requests {
   heardTimes: EntryTimes = { clusterMs: 0, wallMs: 0 };
   readonly #loop: LoopControl;
 
-  constructor(loop: LoopControl, startup: Startup) {
+  constructor(loop: LoopInputs, startup: Startup) {
     const { options, settings, recovered, handlers, createEngine } = startup;
     const { member, electionMs, heartbeatMs } = settings;
     this.#loop = loop;
@@ -169,7 +173,7 @@ export class Parts implements Host, Peers, Consensus, Data, Requests {
     this.repair = new LogRepair(this, recovered);
     this.inquiry = new TermInquiry(this, recovered.logState.isTermLost === true);
     this.scrubber = new Scrubber(this);
-    this.appender = new LogAppender(this.log, () => this.wake());
+    this.appender = new LogAppender(this.log, loop);
     this.leaderHealth = new LeaderHealth(this);
     this.snapshots = new SnapshotTransfer(this);
   }

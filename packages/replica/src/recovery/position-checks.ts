@@ -48,11 +48,17 @@ class Connection {
   }
 
   /** A new vote is sent at once, progress only when the last position was sent by `sentByMs`. */
-  wants({ incarnation, term, vote, applied }: Position, sentByMs: number): boolean {
-    if (!this.isChecked) return false;
+  mayWant(incarnation: Incarnation, promised: HardState, sentByMs: number): boolean {
+    return this.isChecked && (this.sentMs <= sentByMs || !this.#hasSent(incarnation, promised));
+  }
+
+  isNews(own: Position): boolean {
+    return this.sent?.applied !== own.applied || !this.#hasSent(own.incarnation, own);
+  }
+
+  #hasSent(incarnation: Incarnation, { term, vote }: Pick<HardState, 'term' | 'vote'>): boolean {
     const { sent } = this;
-    if (sent?.incarnation !== incarnation || sent.term !== term || sent.vote !== vote) return true;
-    return sent.applied !== applied && this.sentMs <= sentByMs;
+    return sent?.incarnation === incarnation && sent.term === term && sent.vote === vote;
   }
 }
 
@@ -139,22 +145,28 @@ export class PositionChecks {
   /** Call before an iteration's frames are sent, so that a vote travels with its position. */
   send(nowMs: number): void {
     if (this.#all.length === 0) return;
-    const { settings, outbox, trust } = this.#host;
-    const own = this.#position();
+    const { settings, outbox, trust, log, forwarder } = this.#host;
+    const { hardState } = log.initialState();
     // In term 0 nothing was promised yet.
-    const hasPosition = trust.mayVote && own.term > 0;
+    const hasPosition = trust.mayVote && hardState.term > 0;
+    const sentByMs = nowMs - settings.heartbeatMs;
     for (const connection of this.#all) {
       const { peer } = connection;
-      if (hasPosition && connection.wants(own, nowMs - settings.heartbeatMs)) {
-        connection.sent = own;
-        connection.sentMs = nowMs;
-        outbox.addFirst(peer, gossip(POSITION, encodePosition(own)));
-      }
+      if (hasPosition && connection.mayWant(forwarder.incarnation, hardState, sentByMs))
+        this.#sendPosition(connection, nowMs);
       if (nowMs < connection.remindAtMs) continue;
       connection.remindAtMs = nowMs + settings.electionMs;
       const remembered = { recorded: this.recorded(peer), position: this.#remembered.get(peer) };
       outbox.addFirst(peer, gossip(LAST_SEEN, encodeLastSeen(remembered)));
     }
+  }
+
+  #sendPosition(connection: Connection, nowMs: number): void {
+    const own = this.#position();
+    if (!connection.isNews(own)) return;
+    connection.sent = own;
+    connection.sentMs = nowMs;
+    this.#host.outbox.addFirst(connection.peer, gossip(POSITION, encodePosition(own)));
   }
 
   /** Incarnation in a member's replicated record; 0 when there is none. */
@@ -181,7 +193,7 @@ export class PositionChecks {
 
   #compare(connection: Connection): void {
     const theirs = connection.toCompare;
-    if (theirs === undefined || theirs.index > this.#applied.index) return;
+    if (theirs === undefined || theirs.index > this.#position().applied.index) return;
     const { log } = this.#host;
     if (theirs.index > log.lastIndex()) return;
     const found = log.entries(theirs.index, theirs.index + 1, 1);

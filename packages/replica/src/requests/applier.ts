@@ -60,6 +60,11 @@ export class Applier {
     return this.#queue.length + (this.#entry === undefined ? 0 : 1);
   }
 
+  /** When the current transaction began. */
+  get startedMs(): number {
+    return this.#startedMs;
+  }
+
   /** How long the current transaction has taken so far. */
   transactionMs(nowMs: number): number {
     return Math.max(0, nowMs - this.#startedMs - (this.#options.chargedMs() - this.#chargedMs));

@@ -19,6 +19,7 @@ import type { Subscribers } from './subscribers.ts';
 interface SinkHost {
   readonly settings: { readonly member: MemberId };
   readonly nowMs: number;
+  readonly applier: { readonly startedMs: number };
   readonly machine: StateView;
   readonly forwarder: Forwarder;
   readonly renewals: Renewals;
@@ -63,7 +64,7 @@ export class AdapterSink implements ApplySink {
       this.#host.incarnations.expired(incarnation);
       return;
     }
-    this.#host.forwarder.result(sequence, outcome, this.#host.nowMs);
+    this.#host.forwarder.result(sequence, outcome, this.#host.applier.startedMs);
   }
 
   renewed(group: RenewalGroup, alive: readonly boolean[]): void {

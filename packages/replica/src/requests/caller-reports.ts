@@ -97,9 +97,13 @@ export class CallerReports {
     this.#checkDueMs = AT_ONCE;
   }
 
+  isDue(nowMs: number): boolean {
+    return nowMs >= this.#checkDueMs;
+  }
+
   /** The report to send, unless the leader knows it already. */
   take(incarnation: Incarnation, circumstances: Circumstances): Departures | undefined {
-    if (circumstances.nowMs < this.#checkDueMs) return undefined;
+    if (!this.isDue(circumstances.nowMs)) return undefined;
     this.#checkDueMs = circumstances.nowMs + REPORT_MS;
     const doubted = this.#check(circumstances);
     const known = this.#reported;

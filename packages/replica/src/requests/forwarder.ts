@@ -205,8 +205,9 @@ export class Forwarder {
     return this.#next < this.#firstDeferred && this.#bytesSent < this.#bytesMax;
   }
 
-  /** Marks a run from `peek` as sent. From now on a timeout means an unknown outcome. */
-  markSent(run: Run, nowMs: number): void {
+  /** Marks a run from `peek` as sent, so a timeout means an unknown outcome. Returns its bytes. */
+  markSent(run: Run, nowMs: number): number {
+    const bytesBefore = this.#bytesSent;
     invariant(run.first === this.#next, 'commands are sent out of order');
     if (this.#next === this.pending.first) this.#progressMs = nowMs;
     for (let i = 0; i < run.commands.length; i++) {
@@ -216,6 +217,7 @@ export class Forwarder {
       this.#bytesSent += pending.command.length;
     }
     this.#next = run.first + run.commands.length;
+    return this.#bytesSent - bytesBefore;
   }
 
   /** Bytes are still reaching that member, so commands sent to it are not lost. */

@@ -55,7 +55,7 @@ export class IdleMembers {
     if (this.#idle) this.#announce(false);
   }
 
-  /** Called once per iteration. `listening`: a client waits for events here. */
+  /** Called every few milliseconds. `listening`: a client waits for events here. */
   update(listening: boolean, nowMs: number): void {
     if (nowMs >= (this.#allActiveUntilMs ?? 0)) this.#allActiveUntilMs = undefined;
     if (listening || this.#hadActivity) this.#activeUntilMs = nowMs + ACTIVE_MS;

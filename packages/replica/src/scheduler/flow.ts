@@ -9,7 +9,17 @@
 //
 // admission.ts decides who waits, and submitted.ts charges a command. While the log stalls, a
 // command that has waited for the request timeout fails here.
-import { countWork, invariant, LATE_MS, LockstepError, probe, type Sequence, type Sliced, takeWork, WORK } from '@lockstep/model';
+import {
+  countWork,
+  invariant,
+  LATE_MS,
+  LockstepError,
+  probe,
+  type Sequence,
+  type Sliced,
+  takeWork,
+  WORK,
+} from '@lockstep/model';
 import type { Account, FlowHost } from './account.ts';
 import { Admission, type Awaited } from './admission.ts';
 import { nextPeak } from './cost-classes.ts';
@@ -118,7 +128,10 @@ export class Flow<C extends Account> {
    * It also returns true once the request has timed out. `submit` then fails with NO_LEADER.
    */
   maySubmit(kind: string, bytes: number, restBytes = Infinity, estimate = NO_DATA): boolean {
-    invariant(this.#state === 'running', 'call maySubmit inside a task: use Flow.write or Flow.run');
+    invariant(
+      this.#state === 'running',
+      'call maySubmit inside a task: use Flow.write or Flow.run',
+    );
     const { log, longCommands } = this.#scheduler;
     const admission = this.#admission;
     const costs = this.#scheduler.commandCosts.of(kind, bytes, mostMs(estimate));
@@ -242,7 +255,8 @@ export class Flow<C extends Account> {
     } finally {
       this.#state = 'idle';
       admission.turn = undefined;
-      countWork(outerWork); scheduler.used();
+      countWork(outerWork);
+      scheduler.used();
     }
     if (this.#tasks.first !== undefined) this.#wait(admission.awaited!, nowMs);
     else {

@@ -27,7 +27,6 @@ import {
 import type { CheckpointViewDone } from '../checkpoint/checkpoint-views.ts';
 import type { HistoryDone } from '../checkpoint/history-reader.ts';
 import { Clients } from '../clients/clients.ts';
-import type { Applying } from '../scheduler/submitter.ts';
 import type {
   CommandWaiter,
   EventSink,
@@ -42,6 +41,7 @@ import { wantedConfiguration } from '../membership/next-configuration.ts';
 import { QuorumTimer } from '../membership/quorum-loss.ts';
 import { PendingCommands } from '../requests/pending-commands.ts';
 import { Subscribers } from '../requests/subscribers.ts';
+import type { Applying } from '../scheduler/submitter.ts';
 import { LocalCheckpoint, readLocalHistory } from './local-checkpoint.ts';
 
 export interface LocalReplicaOptions {
