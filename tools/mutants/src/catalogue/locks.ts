@@ -185,7 +185,7 @@ export const LOCKS: readonly Mutant[] = [
     edits: [
       {
         file: 'packages/adapter-redis/src/session/preconditions.ts',
-        find: 'return this.#awaitsSubscribers(spec);',
+        find: 'return mayAsk && this.#awaitsSubscribers(spec);',
         replace: 'return false;',
       },
     ],
