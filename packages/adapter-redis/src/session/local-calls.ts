@@ -13,7 +13,7 @@ import type { RedisServer } from './server.ts';
 import type { Session } from './session.ts';
 import { listKeysInSlices } from './tenant-keys.ts';
 
-/** Runs the commands that this member answers by itself. A method returns false if one must wait. */
+/** Runs the commands that this member answers by itself. False means that one has to wait. */
 export class LocalCalls {
   readonly #calls: OpenCalls;
   readonly #session: Session;

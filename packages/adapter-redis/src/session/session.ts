@@ -47,7 +47,7 @@ const LIBRARY_BYTES_MAX = 64;
 /** The last requests of a closed connection are dropped if none starts for this long. */
 const LINGER_MS = 5000;
 
-/** A client's state. `Input` reads requests, `Dispatcher` starts them, and `OpenCalls` answers them. */
+/** A client. `Input` reads its requests, `Dispatcher` starts them, and `OpenCalls` answers them. */
 export class Session implements ClientSession, Consumer {
   readonly id: number;
   readonly address: ByteString;
