@@ -1,21 +1,27 @@
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
-import * as redis from '@lockstep/adapter-redis';
+import { encodeWords, redisExtension } from '@lockstep/adapter-redis';
 import { ANONYMOUS, BinaryWriter, type Clock } from '@lockstep/model';
-import * as replica from '@lockstep/replica';
-import * as stateMachine from '@lockstep/state-machine';
+import { createLocalReplica, type LocalReplica } from '@lockstep/replica';
+import {
+  createStateMachine,
+  encodeHello,
+  encodeRaiseFeatureLevel,
+  FEATURE_LEVEL,
+} from '@lockstep/state-machine';
 import { expect, it } from 'vitest';
 import { Random } from '../chaos/random.ts';
 import { previousBuild, type Release, RUN_RELEASES } from '../support/previous-build.ts';
 
 type Table = typeof import('../../packages/adapter-redis/src/commands/command-table.ts');
 
-/** What applies the log in one release. */
-interface Build {
-  readonly redis: typeof redis;
-  readonly replica: typeof replica;
-  readonly stateMachine: typeof stateMachine;
-}
+/** What applies the log in this build. Each release has the same names. */
+const CURRENT = {
+  redis: { redisExtension },
+  replica: { createLocalReplica },
+  stateMachine: { createStateMachine, encodeHello, encodeRaiseFeatureLevel },
+};
+type Build = typeof CURRENT;
 
 /** From `src`, as the release's packages import each other here: a module must exist once. */
 async function moduleOf<T>(main: string, path: string): Promise<T> {
@@ -53,10 +59,10 @@ function open(build: Build, { version, featureLevel }: Release) {
   expect(member.state.featureLevel ?? 1).toBe(featureLevel);
   /** Restarts on the same state as a member that knows this build's level. */
   const upgrade = () => {
-    const level = stateMachine.FEATURE_LEVEL;
+    const level = FEATURE_LEVEL;
     const restart = { hello: helloOf(build, 'next', level, 2), incarnation: 2 };
     const next = build.replica.createLocalReplica({ stateMachine: machine, ...ports, ...restart });
-    apply(next, stateMachine.encodeRaiseFeatureLevel(level));
+    apply(next, encodeRaiseFeatureLevel(level));
     return next;
   };
   return Object.assign(member, { upgrade });
@@ -67,7 +73,7 @@ function helloOf(build: Build, version: string, featureLevel: number, incarnatio
   return build.stateMachine.encodeHello({ ...record, version, featureLevel, incarnation });
 }
 
-function apply(member: replica.LocalReplica, command: Uint8Array): void {
+function apply(member: LocalReplica, command: Uint8Array): void {
   member.submit(command);
   member.step();
 }
@@ -145,7 +151,7 @@ for (const release of RUN_RELEASES) {
         },
         release,
       );
-      const build = { redis, replica, stateMachine };
+      const build = CURRENT;
       const after = open(build, release);
       const commands = new Commands(table);
       for (let applied = 0; applied < 10_000; ) {
@@ -155,13 +161,13 @@ for (const release of RUN_RELEASES) {
         if ('kind' in spec || spec.run === undefined) continue;
         nowMs += 50;
         for (const member of [before, after]) {
-          member.submit(redis.encodeWords(new BinaryWriter(256), CLIENT, argv));
+          member.submit(encodeWords(new BinaryWriter(256), CLIENT, argv));
           member.step();
         }
         expect(after.state.stateHash(), argv.join(' ')).toBe(before.state.stateHash());
         applied++;
       }
-      expect(after.upgrade().state.featureLevel).toBe(stateMachine.FEATURE_LEVEL);
+      expect(after.upgrade().state.featureLevel).toBe(FEATURE_LEVEL);
     },
   );
 }

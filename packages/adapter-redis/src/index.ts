@@ -8,7 +8,6 @@ export { redisExtension } from './procedures/procedures.ts';
 export { RedisServer } from './session/server.ts';
 export { redisKeyspaces, scriptKeyspace } from './state/keyspaces.ts';
 export {
-  notifyKeyspaceEvents,
   REDIS_PROTOCOL,
   type RedisEvent,
 } from './state/notification.ts';

@@ -3,13 +3,10 @@ export { BACKUP_HEAD, backupBytes, readBackup } from './backup/backup-file.ts';
 export { BootstrapCheckpoint, onlyVoters } from './backup/bootstrap-checkpoint.ts';
 export {
   type ForcedCluster,
-  type ForceNewClusterOptions,
   forceNewCluster,
 } from './backup/force-new-cluster.ts';
 export {
-  type InitialMembers,
   type Restored,
-  type RestoreOptions,
   restore,
 } from './backup/restore.ts';
 export { CheckpointChanges } from './checkpoint/checkpoint-changes.ts';
@@ -20,7 +17,6 @@ export * from './contract.ts';
 export type { CreateEngine, Engine } from './engine.ts';
 export type {
   KeyContent,
-  KeyRefusal,
   KeyStore,
   KeyWrite,
   LeaseName,
@@ -46,12 +42,11 @@ export {
   newEtcdId,
 } from './membership/membership-change.ts';
 export { isLedByAnother, levelRefusal, peerRefusal } from './membership/peer-identity.ts';
-export {
-  DEFAULT_TUNING,
-  type MemberDirectory,
-  type ReplicaOptions,
-  type RestoredStart,
-  type Tuning,
+export type {
+  MemberDirectory,
+  ReplicaOptions,
+  RestoredStart,
+  Tuning,
 } from './options.ts';
 export { caughtUp, submitted } from './promises.ts';
 export { POSITION, type Position, readPosition } from './recovery/position-message.ts';
@@ -63,6 +58,7 @@ export type { Task } from './scheduler/tasks.ts';
 /** @public */
 export { clientsOf, quorumLossOf, readIndex } from './shorthands.ts';
 export { LocalCheckpoint } from './testing/local-checkpoint.ts';
+/** @public */
 export {
   createLocalReplica,
   type LocalReplica,

@@ -4,7 +4,6 @@ export { Allowance, allowancesOf, encodeAllow } from './bridge/allowances.ts';
 export {
   BINDINGS as BRIDGE_BINDINGS,
   type BoundPlace,
-  type BridgedLock,
   bindingIndex,
   bridgedLock,
   hasBindings,
@@ -50,7 +49,7 @@ export { type Erased, encodeErase } from './changes/erase.ts';
 export { agedUntil, Cause, gapUntil } from './changes/gaps.ts';
 export { periodsOf } from './changes/periods.ts';
 export { keepsVersions } from './changes/recorder.ts';
-export { isUnder, type KeyScope, overlaps } from './changes/scope.ts';
+export { isUnder, type KeyScope } from './changes/scope.ts';
 export { decodeSides, type Side, type Sides, withoutValues } from './changes/sides.ts';
 export {
   changesTracking,
@@ -71,26 +70,22 @@ export { closeLock, isClosed } from './lock/closed-lock.ts';
 export * from './lock/forced-release.ts';
 export { outliveLease } from './lock/lock-lifetimes.ts';
 export {
-  type AcquireOutcome,
-  type AcquireRequest,
   acquireLock,
   cancelLockWaiters,
   extendLock,
   forceLock,
   isOwner,
-  type LockInfo,
   lockInfo,
   lockQueue,
   mayTake,
   REQUESTS_PER_OWNER_MAX,
-  type ReleaseOutcome,
   releaseLock,
 } from './lock/lock-table.ts';
 export type { LockGrant } from './lock/lock-waiter.ts';
 export { createStateMachine } from './machine.ts';
 export { CHECK_BYTES, Table } from './records/checkpoint-rows.ts';
 export { KeyTable } from './records/key-table.ts';
-export { LOCK_WAITER_KIND, type LockClaim, type Sender } from './records/lock-claim.ts';
+export { LOCK_WAITER_KIND, type Sender } from './records/lock-claim.ts';
 export { MEMORY_COST, recordMemory } from './records/memory-cost.ts';
 export { OrderedMap } from './records/ordered-map.ts';
 export {
@@ -106,7 +101,6 @@ export {
   oldBytesPerFreeByte,
 } from './store/history-room.ts';
 export { type LevelHold, levelError, levelHold } from './store/level-hold.ts';
-export { CHECKPOINT_FORMAT } from './store/meta-row.ts';
 export { acceptedValues, acceptsOption } from './store/option-range.ts';
 export {
   BACKUP_EXPECTED_OPTION,
@@ -120,22 +114,19 @@ export {
 } from './store/option-table.ts';
 export { keysAtMost } from './store/range-size.ts';
 export { COMMAND_PARTS, encodePart } from './system/command-parts.ts';
-export { encodeForceNewCluster, type ForceNewCluster } from './system/force-new-cluster.ts';
-export { encodeHello, type Hello, type HelloOutcome } from './system/hello.ts';
+export { encodeForceNewCluster } from './system/force-new-cluster.ts';
+export { encodeHello, type HelloOutcome } from './system/hello.ts';
 export { encodeImport, type ImportedRecord } from './system/import.ts';
 export { encodeImportHistory, type ImportedVersion } from './system/import-history.ts';
 export {
-  type AddMember,
   encodeAddMember,
   encodeRemoveMember,
   encodeUpdateMember,
   type MembershipOutcome,
-  type UpdateMember,
 } from './system/membership.ts';
 export {
   addRefusal,
   hasStarted,
-  LEARNERS_MAX,
   type MembershipRefusal,
   OBSERVERS_MAX,
   promoteRefusal,
@@ -154,7 +145,7 @@ export {
   encodeSetOption,
   type SetOptionOutcome,
 } from './system/procedures.ts';
-export { encodeRestored, type RestoredCluster } from './system/restored.ts';
+export { encodeRestored } from './system/restored.ts';
 export {
   FLOOR_REVISIONS_PER_SECOND,
   RESTORE_STEP_REVISIONS,
