@@ -151,7 +151,7 @@ data:
     }
   connections.mjs: |
     // Two members at new addresses may reach each other only through a third, until DNS caches expire.
-    // Up to 0.6.0 both are ready meanwhile, so the disruption budget would let the third go.
+    // If both were ready meanwhile, the disruption budget would let the third go.
     import { once } from 'node:events';
     import { readFileSync } from 'node:fs';
     import { get } from 'node:https';
@@ -711,7 +711,7 @@ data:
     export async function hasFormed() {
       const state = await load('ConfigMap', `${NAME}-state`);
       if ((await load('Secret', `${NAME}-member`))?.metadata.annotations?.[FORMED]) return true;
-      // That Secret belongs to a cluster from the manifest of 0.5.0.
+      // That Secret belongs to a cluster that was installed without the chart.
       if (await load('Secret', `${NAME}-0`)) return true;
       if (state) return state.data?.LOCKSTEP_INITIAL_CLUSTER_STATE !== 'new';
       // No container starts without the ConfigMap, so it was deleted if one has run.
@@ -787,7 +787,7 @@ rules:
     resourceNames:
       - lockstep-ca
       - lockstep-member
-  # The manifest of 0.5.0 kept the admin token here.
+  # A cluster that was installed without the chart has its admin token here.
   - apiGroups: [""]
     resources: [secrets]
     verbs: [get]
@@ -919,7 +919,6 @@ spec:
             - { name: LOCKSTEP_ADMIN, value: "https://127.0.0.1:7070" }
             - { name: LOCKSTEP_CACERT, value: /etc/member/member-ca.pem }
             - { name: LOCKSTEP_ADMIN_TOKEN_FILE, value: /etc/member/admin-token }
-            # 0.5.0 would refuse these as flags.
             - { name: LOCKSTEP_MANUAL_BOOTSTRAP, value: "true" }
             - { name: LOCKSTEP_TLS_ONLY, value: "true" }
           args:

@@ -8,7 +8,7 @@ const PACKAGES = [
   ...['journal', 'admin', 'adapter-etcd', 'adapter-consul', 'adapter-zookeeper', 'lua'],
   'adapter-redis',
 ];
-/** Tests also bundle the releases up to 0.6.0, which have no `run` folder. */
+/** Tests also bundle stored releases, some of which have no `run` folder. */
 const MEMBER = /^apps\/lockstep\/dist\/commands\/(run\/)?serve\.js$/;
 
 const HEAD = `let __loaded = -1, __isLoading = false;

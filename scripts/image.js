@@ -38,7 +38,7 @@ export async function importBase(buildah, base) {
  * Builds the image from a packed server, so that both hold the same files.
  * @param {object} options
  * @param {string} options.tarball the result of `npm pack`
- * @param {string} options.tag such as `lockstep-server:0.5.0`
+ * @param {string} options.tag such as `lockstep-server:VERSION`
  * @param {string} options.archive the file to write, for `docker load` or `ctr images import`
  * @param {string | undefined} [options.base] a tar file to use instead of pulling the base image
  */

@@ -14,7 +14,7 @@ bootstrap: true
 # Further flags of `lockstep serve`, such as `max-feature-level: 6`.
 settings: {}
 
-# Listen on 0.0.0.0 instead of [::]. Images up to 0.6.0 need this on a kernel without IPv6.
+# Listen on 0.0.0.0 instead of [::].
 ipv4Only: false
 
 tls:

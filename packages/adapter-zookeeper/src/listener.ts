@@ -138,7 +138,7 @@ function attach(server: Server, socket: Socket, clientAuth: ClientAuth): void {
   socket.on('close', () => session.hungUp());
 }
 
-/** The last spelling is OpenSSL's, which releases up to 0.3.0 wrote into ACLs. */
+/** The last spelling is OpenSSL's, which stored ACLs can have. */
 function namesOf(socket: TLSSocket): string[] {
   const raw = socket.getPeerCertificate()?.raw;
   if (raw === undefined) return [];

@@ -36,7 +36,7 @@ interface Mounted {
   readonly originalUrl?: string;
 }
 
-/** Where release 0.2.0 stored a request's mark: by default, and with `resource: request.url`. */
+/** A store can also have a request's mark under its raw path or URL. Such marks still count. */
 export function legacyNames({ url = '/' }: IncomingMessage): string[] {
   return [...new Set([url.replace(/\?.*/s, ''), url])];
 }

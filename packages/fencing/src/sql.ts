@@ -83,7 +83,7 @@ function raiseMysqlMark(resource: string, token: number): Statement[] {
         'ON DUPLICATE KEY UPDATE token = GREATEST(token, VALUES(token))',
       values: [resource, token, calls],
     },
-    // Programs written for 0.4.0 may take the mark from the second statement.
+    // A caller may take the mark from the second statement, as well as from the last.
     selectLocked(resource),
     { text: `SELECT MAX(token) INTO ${seen} FROM ${TABLE} WHERE resource = ?`, values: [calls] },
     {

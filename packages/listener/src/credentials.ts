@@ -141,8 +141,8 @@ export class Credentials {
   }
 
   /**
-   * The certificate for outgoing connections. Members of release 0.3.0 present their server
-   * certificate whatever the flags say. It stays in use if the client certificate would be refused.
+   * The certificate for outgoing connections. That is the client certificate, unless peers would
+   * refuse it and accept the server certificate.
    */
   get outgoing(): KeyPair {
     const { own, client } = this.#loaded;

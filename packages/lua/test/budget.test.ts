@@ -164,7 +164,7 @@ describe('a table with the index 0', () => {
   const filled = (from: number, use: string): string =>
     `local t = {} for i = ${from}, 1000 do t[i] = i end ${use}`;
 
-  // The counts of release 0.7.0, which old log entries depend on.
+  // The counts that old log entries depend on.
   it.each([
     ['', 130_124],
     ['for i = 1, #t do t[i] = t[i] + rawget(t, i) end', 251_175],

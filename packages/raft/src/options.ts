@@ -42,8 +42,8 @@ export function withDefaults(options: RaftOptions): RaftConfig {
     ([name]) => options[name as keyof RaftOptions] === undefined,
   );
   if (missing.length === 0) return options as RaftConfig;
-  // A default would hide a misspelt name. Programs for release 0.8.0 give every number, and may
-  // pass an object that also has other properties.
+  // A default would hide a misspelt name. An object that gives every number may also have other
+  // properties.
   if (missing.some(([, value]) => typeof value === 'number')) checkNamesAndTypes(options);
   // A copy would lose the methods and getters of a class instance.
   return Object.create(options, Object.getOwnPropertyDescriptors(Object.fromEntries(missing)));

@@ -55,7 +55,7 @@ describe('settings', () => {
     expect(() => createRaft({ ...required(), ...wrong } as RaftOptions)).toThrow(message);
   });
 
-  it('may be a complete class instance with other properties, as in release 0.8.0', () => {
+  it('may be a complete class instance with other properties', () => {
     class Settings {
       readonly #isHealthy = true;
       name = 'not a setting';

@@ -46,7 +46,7 @@ interface Contents extends DataIdentity {
   readonly incarnation: Incarnation;
   /** The name of the active checkpoint. */
   readonly image: string | null;
-  /** The incarnations that kept copies of the term. Releases up to 0.4.0 do not advance `to`. */
+  /** The incarnations that kept copies of the term. A run without copies does not advance `to`. */
   readonly termCopies?: { readonly from: Incarnation; readonly to: Incarnation };
 }
 

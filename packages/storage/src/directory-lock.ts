@@ -1,10 +1,10 @@
 // Keeps a second process out of a data directory, with two locks. The kernel releases both when the
 // process dies, so neither is ever stale.
 //
-// LevelDB's lock in `lock/` also reaches other containers, and releases up to 0.10.0. But it is a
-// POSIX record lock, which a process loses when it closes any descriptor of that file. A copy of
-// the directory does that, and so does a second attempt to lock it. The *claim* survives both, but
-// on Linux it covers one network namespace. It is taken first, so a refused attempt opens no file.
+// LevelDB's lock in `lock/` also reaches other containers. But it is a POSIX record lock, which a
+// process loses when it closes any descriptor of that file. A copy of the directory does that, and
+// so does a second attempt to lock it. The *claim* survives both, but on Linux it covers one
+// network namespace. It is taken first, so a refused attempt opens no file.
 import { once } from 'node:events';
 import { closeSync, constants, fstatSync, mkdirSync, openSync, unlink } from 'node:fs';
 import { createServer } from 'node:net';

@@ -7,7 +7,7 @@ import { readManifest } from './level-manifest.ts';
 const BATCH_HEAD_BYTES = 12;
 
 /**
- * Releases up to 0.2.0 did not sync every batch. After a power loss the older of LevelDB's two logs
+ * A stored checkpoint may have unsynced batches. After a power loss the older of LevelDB's two logs
  * may then lack its end, and LevelDB would apply the newer log over the hole, for good. This
  * renames the newer log of a closed database instead: the checkpoint is then older but consistent,
  * and the write-ahead log supplies the rest.

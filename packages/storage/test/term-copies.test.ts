@@ -42,7 +42,7 @@ class Member extends CrashWorld {
     return this.opened().state!;
   }
 
-  /** 0.4.0 counts its incarnation, keeps the fields that it does not know, and writes no copies. */
+  /** A run that counts its incarnation, keeps unknown fields, and writes no copies. */
   startOlderRelease(): void {
     this.crash('power');
     const stored = JSON.parse(this.read('identity.json').toString().split('\n')[0]!);

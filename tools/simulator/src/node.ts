@@ -125,7 +125,7 @@ export class SimNode {
   standIn: SimNode | undefined;
   /** Change it only while the node is down. */
   software: Software = CURRENT;
-  /** False makes the next process ignore the copies of the term, as 0.4.0 does. */
+  /** False makes the next process ignore the copies of the term. */
   keepsTermCopies = true;
   #closing = false;
   #atEnd: (() => void)[] = [];

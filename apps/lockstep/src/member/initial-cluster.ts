@@ -126,7 +126,7 @@ export function parseInitialCluster(
   return { clusterId, members, self, text: listed.join(','), token, ...joined };
 }
 
-/** An ensemble as release 0.2.0 bootstraps it: identified by addresses, and every server votes. */
+/** An ensemble bootstrapped without roles: identified by addresses, and every server votes. */
 export function withoutRoles({ members, token, self }: InitialCluster): InitialCluster {
   const text = members.map(({ name, dialAddress }) => `${name}=${dialAddress}`).join(',');
   const initial = parseInitialCluster(text, token, self.name);

@@ -29,7 +29,7 @@ interface Token {
 
 const TOKEN = new RegExp(
   [
-    // A single slash also starts a comment. The JDK refuses `#`, but earlier releases allowed it.
+    // A single slash also starts a comment. So does `#`, although the JDK refuses it.
     String.raw`(?<skipped>[\0- ]|/\*[^]*?(?:\*/|$)|/[^\n]*|#(?<=(?:^|\n)[ \t]*#)[^\n]*)`,
     String.raw`(?<word>[A-Za-z$_*\xa0-\uffff][\w$*.\xa0-\uffff-]*)`,
     // The end of the line ends a string too.

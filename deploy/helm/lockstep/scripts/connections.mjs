@@ -1,5 +1,5 @@
 // Two members at new addresses may reach each other only through a third, until DNS caches expire.
-// Up to 0.6.0 both are ready meanwhile, so the disruption budget would let the third go.
+// If both were ready meanwhile, the disruption budget would let the third go.
 import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
 import { get } from 'node:https';

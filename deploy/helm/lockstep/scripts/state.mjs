@@ -8,7 +8,7 @@ const FORMED = 'lockstep/formed';
 export async function hasFormed() {
   const state = await load('ConfigMap', `${NAME}-state`);
   if ((await load('Secret', `${NAME}-member`))?.metadata.annotations?.[FORMED]) return true;
-  // That Secret belongs to a cluster from the manifest of 0.5.0.
+  // That Secret belongs to a cluster that was installed without the chart.
   if (await load('Secret', `${NAME}-0`)) return true;
   if (state) return state.data?.LOCKSTEP_INITIAL_CLUSTER_STATE !== 'new';
   // No container starts without the ConfigMap, so it was deleted if one has run.

@@ -6,7 +6,7 @@
 {{- $name -}}
 {{- end }}
 
-{{/* A StatefulSet's selector cannot change, and this is the one of the manifest of 0.5.0. */}}
+{{/* A StatefulSet's selector cannot change, so this one must stay as it is. */}}
 {{- define "lockstep.selector" -}}
 app.kubernetes.io/name: {{ include "lockstep.name" . }}
 {{- end }}
@@ -26,8 +26,8 @@ labels: {{ toJson $labels }}
 {{- end }}
 
 {{/*
-Takes defaults and a user's map, in which "" removes a default. The defaults of values that 0.6.0
-lacks are in the templates, because `--reuse-values` ignores a newer values.yaml.
+Takes defaults and a user's map, in which "" removes a default. The defaults of newer
+values are in the templates, because `--reuse-values` ignores a newer values.yaml.
 */}}
 {{- define "lockstep.override" -}}
 {{- $result := first . -}}

@@ -21,7 +21,7 @@ rules:
       {{- range include "lockstep.clients" $ | splitList "," | compact }}
       - {{ $name }}-client-{{ . }}
       {{- end }}
-  # The manifest of 0.5.0 kept the admin token here.
+  # A cluster that was installed without the chart has its admin token here.
   - apiGroups: [""]
     resources: [secrets]
     verbs: [get]

@@ -96,7 +96,6 @@ spec:
             - { name: LOCKSTEP_ADMIN, value: "https://127.0.0.1:7070" }
             - { name: LOCKSTEP_CACERT, value: /etc/member/member-ca.pem }
             - { name: LOCKSTEP_ADMIN_TOKEN_FILE, value: /etc/member/admin-token }
-            # 0.5.0 would refuse these as flags.
             - { name: LOCKSTEP_MANUAL_BOOTSTRAP, value: "true" }
             - { name: LOCKSTEP_TLS_ONLY, value: "true" }
           args:

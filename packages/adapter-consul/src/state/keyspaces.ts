@@ -202,7 +202,7 @@ const holds = (id: number, name: string, tenants: NamedRecords): KeyspaceDefinit
 export const NAMED_HOLDS = holds(FIRST_TABLE + 3, 'consul/named-holds', BY_LOCK_NAME);
 export const KEY_HOLDS = holds(FIRST_TABLE + 4, 'consul/key-holds', BY_KEY);
 
-/** Never written or read. Stored data has its row, in which 0.4.0 finds the last restore. */
+/** Never written or read. It is declared because stored data can have a row in it. */
 export const RESTORES: KeyspaceDefinition<undefined> = {
   ...TABLE,
   id: FIRST_TABLE + 5,

@@ -120,7 +120,7 @@ export class ArchiveWriter {
       if (timeline === undefined || snapshot === undefined || end === undefined) return;
       if (!state.continues(end)) {
         if (!state.continues(snapshot)) return;
-        // The snapshot is that of 0.4.0, which records no gap.
+        // The archive has a snapshot after its last entry, and no note of that gap.
         await this.#recordGap(run, timeline, end.last, snapshot.last);
         state.advance(timeline, { end: snapshot, floor: snapshot.last });
       } else if (replica.state.appliedIndex > end.last && isDue(end)) {

@@ -1,5 +1,5 @@
 // Notes are small files beside a timeline's pieces. A restore does not need them. Their names must
-// not look like those of pieces, or 0.4.0 would take them for a newer state.
+// not look like those of pieces, or a reader could take them for a newer state.
 import type { Index } from '@lockstep/model';
 
 /**

@@ -113,7 +113,7 @@ function isRealGap(
   if (notes.some((note) => note.kind === 'gap' && note.first! <= first && last <= note.number)) {
     return true;
   }
-  // 0.4.0 writes no notes, also after a rollback. Its real gaps end at a snapshot.
+  // Where an archive has no notes, a real gap ends at a snapshot.
   const isRecorded = notes.some(
     ({ kind, number }) => kind === 'tracked' && number === before.index,
   );

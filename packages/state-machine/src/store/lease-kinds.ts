@@ -1,7 +1,7 @@
 import { invariant, LeaseKind } from '@lockstep/model';
 import type { Extension, LeaseKindRules } from '../contract.ts';
 
-/** Extensions written for release 0.2.0 use these kinds without declaring them. */
+/** The built-in adapters' kinds keep their rules in a member that lacks those adapters. */
 const UNDECLARED: readonly LeaseKindRules[] = [
   { kind: 2, graceAfterElection: true, endsWithIncarnation: false },
   { kind: 3, graceAfterElection: true, endsWithIncarnation: false },

@@ -19,7 +19,7 @@ export function isSameOwner(stored: LogIdentity, given: LogIdentity): boolean {
   return clusterOf(stored) === BigInt.asUintN(64, cluster);
 }
 
-/** Why no new log can have this owner. A log that 0.9.0 wrote with a longer cluster id opens. */
+/** Why no new log can have this owner. An existing log with a longer cluster id opens. */
 export function identityRefusal(identity: LogIdentity): FileError | undefined {
   const { member } = identity;
   const cluster = clusterOf(identity);

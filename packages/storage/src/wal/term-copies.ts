@@ -13,7 +13,7 @@ import type { DataDirectory } from '../data-directory.ts';
 import { readFile, runSteps, runTogether } from '../steps.ts';
 import { SegmentFiles } from './segment-files.ts';
 
-/** In the data directory itself, because 0.4.0 deletes unknown files beside the segments. */
+/** They are in the data directory itself, not beside the segments. */
 const NAMES = ['term-1', 'term-2'];
 const COPY_BYTES = 512;
 const FORMAT = 1;

@@ -73,7 +73,7 @@ export function damageCopy(disk: SimDisk, path: string, stream: Stream): void {
   else overwrite(disk, path, 8, new Uint8Array(8));
 }
 
-/** Leaves the identity file as 0.4.0 does: with one more incarnation, and no other change. */
+/** Leaves the identity file as a run without copies of the term does: with one more incarnation. */
 export function countOlderStart(disk: SimDisk): void {
   const [line] = Buffer.from(contentsOf(disk, 'identity.json')).toString().split('\n');
   const identity = JSON.parse(line!) as { incarnation: number };

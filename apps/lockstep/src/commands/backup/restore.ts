@@ -93,7 +93,7 @@ async function openSource(
   const file = await SnapshotFile.open(path, flags.keyFile);
   if (!file.isOwn && !skipHashCheck) checkHash(file, path);
   return {
-    // Releases up to 0.10.0 restore only the etcd part, and so must form another cluster.
+    // A member that restores only the etcd part has other data, and must form another cluster.
     fingerprint: file.fingerprint + (!file.isOwn && file.stateIn() ? ' state' : ''),
     json: file.reportLacking(path),
     sizeBytes: file.sizeBytes,
