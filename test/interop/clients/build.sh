@@ -21,7 +21,7 @@ cp "$client"/target/lockstep-client-*.jar "$part/lockstep-java/lockstep-client.j
 scenarios=$part/lockstep-java-scenarios
 mvn -q -B -f java dependency:copy-dependencies -DoutputDirectory="$scenarios"
 javac -J-XX:TieredStopAtLevel=1 -J-XX:+UseSerialGC --release 17 -proc:none \
-  -cp "$part/lockstep-java/*:$scenarios/*" -d "$scenarios" java/Scenarios.java
+  -cp "$part/lockstep-java/*:$scenarios/*" -d "$scenarios" java/*.java
 echo "$sum" >"$scenarios/sum"
 rm -rf "$tools"/lockstep-java{,-scenarios}
 mv "$part"/* "$tools"

@@ -260,8 +260,8 @@ export class Program {
   #recipe(client: string, how: string, name: string, options: JobOptions | GroupOptions) {
     const id = randomUUID();
     const seen = () => this.#ask<{ turns: Turn[]; outcome: string }>('turns', id);
-    /** Ends the running work for this subject, or all running work. */
-    const end = (ending: 'return' | 'throw' = 'return', subject: number | null = null) =>
+    /** Ends the running work for this subject, or all running work. `fatal` is Java's Error. */
+    const end = (ending: 'return' | 'throw' | 'fatal' = 'return', subject: number | null = null) =>
       this.#ask('end', id, ending, subject);
     void this.#ask('recipe', id, client, how, name, { ...LONG, ...options });
     this.#cleanups.push(end);

@@ -516,10 +516,23 @@ describe.each(LANGUAGES)('$language', ({ command, has }) => {
   });
 
   describe.runIf(has.includes('telemetry'))('as an operator sees it', () => {
+    const calls = async () =>
+      (await (await fetch(`http://${guarded}/metrics`)).text()).match(
+        /^grpc_server_started_total.*/gm,
+      )!;
+
+    it('probes its member with an early renewal while it has a lease', async () => {
+      const client = await connect({ endpoints: guarded, secret });
+      await client.lock({ ttl: 3_600_000 }, `pay/${name}`).holds();
+      await client.watch(`pay/${name}-config/`);
+      const renewals = async () => (await calls()).find((line) => line.includes('LeaseKeepAlive'));
+      const probes = async () => (await calls()).find((line) => line.includes('LeaseTimeToLive'));
+      const [renewed, probed] = [await renewals(), await probes()];
+      await expect.poll(renewals).not.toBe(renewed);
+      expect(await probes()).toBe(probed);
+    });
+
     it('sends nothing but renewals while it holds', async () => {
-      const metrics = `http://${guarded}/metrics`;
-      const calls = async () =>
-        (await (await fetch(metrics)).text()).match(/^grpc_server_started_total.*/gm)!;
       await (await connect({ endpoints: guarded, secret })).lock(EARLY, `pay/${name}`).holds();
       await pass(1000);
       const before = await calls();

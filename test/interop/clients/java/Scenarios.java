@@ -24,6 +24,8 @@ public class Scenarios {
   static final Map<String, LockstepClient> CLIENTS = new ConcurrentHashMap<>();
   static final Map<String, Call> CALLS = new ConcurrentHashMap<>();
   static final Map<String, Config<String>> CONFIGS = new ConcurrentHashMap<>();
+  static final Map<String, RecipeCall> RECIPES = new ConcurrentHashMap<>();
+  static final Map<String, Config<List<Instance>>> GROUPS = new ConcurrentHashMap<>();
   static final Map<String, String> VALUES = new ConcurrentHashMap<>();
   static final Map<String, List<Leader>> FOLLOWED = new ConcurrentHashMap<>();
   static final ByteArrayOutputStream LOGS = new ByteArrayOutputStream();
@@ -61,13 +63,11 @@ public class Scenarios {
     Thread thread;
 
     Object run(LockstepClient client, String how, JsonElement names, JsonObject given) throws Exception {
-      var terms = LockOptions.defaults().withTtl(ms(given, "ttl"));
-      if (given.has("margin")) terms = terms.withMargin(ms(given, "margin"));
+      var terms = termsOf(given);
       var options = given.has("wait") ? terms.withWait(ms(given, "wait")) : terms;
       if (given.has("owner")) options = options.withOwner(given.get("owner").getAsString());
-      var ofJobs = terms;
       Work<Object, RuntimeException> work = this::work;
-      if (given.has("jobs")) work = hold -> runJobs(hold, client, given.get("jobs").getAsString(), ofJobs);
+      if (given.has("jobs")) work = hold -> runJobs(hold, client, given.get("jobs").getAsString(), terms);
       if (how.equals("locks")) return client.withLocks(List.of(JSON.fromJson(names, String[].class)), options, work);
       var name = names.getAsString();
       if (how.equals("lock")) return client.withLock(name, options, work);
@@ -127,14 +127,22 @@ public class Scenarios {
 
     Object seen() {
       var tokens = holds.stream().map(Hold::token).toList();
-      var flags = new ArrayList<String>();
-      if (!tokens.isEmpty()) {
-        if (last().isStopping()) flags.add("stopping");
-        if (isSignalled) flags.add("signal");
-        if (outcomeOf(Executors.callable(last()::assertHeld)).equals("ok")) flags.add("valid");
-      }
-      return Map.of("tokens", tokens, "flags", String.join(" ", flags), "outcome", outcome, "jobs", jobs.get(), "ended", ended.get());
+      var flags = tokens.isEmpty() ? "" : flagsOf(last(), isSignalled);
+      return Map.of("tokens", tokens, "flags", flags, "outcome", outcome, "jobs", jobs.get(), "ended", ended.get());
     }
+  }
+
+  static LockOptions termsOf(JsonObject given) {
+    var terms = LockOptions.defaults().withTtl(ms(given, "ttl"));
+    return given.has("margin") ? terms.withMargin(ms(given, "margin")) : terms;
+  }
+
+  static String flagsOf(Hold hold, boolean isSignalled) {
+    var flags = new ArrayList<String>();
+    if (hold.isStopping()) flags.add("stopping");
+    if (isSignalled) flags.add("signal");
+    if (outcomeOf(Executors.callable(hold::assertHeld)).equals("ok")) flags.add("valid");
+    return String.join(" ", flags);
   }
 
   static Duration ms(JsonObject options, String name) {
@@ -155,6 +163,8 @@ public class Scenarios {
       return "LockLostError " + lost.reason() + (Thread.interrupted() ? ", and still interrupted" : "");
     } catch (LockstepException failure) {
       return failure.getClass().getSimpleName().replace("Exception", "Error") + (Thread.interrupted() ? ", and still interrupted" : "");
+    } catch (AssertionError fatal) {
+      return "fatal";
     } catch (Exception other) {
       return Map.of(IllegalArgumentException.class, "invalid", InterruptedException.class, "cancelled",
           NoSuchElementException.class, "LockBusyError", ArithmeticException.class, "SyntaxError")
@@ -221,6 +231,16 @@ public class Scenarios {
         CALLS.get(id).thread.interrupt();
         return null;
       case "commit": return outcomeOf(() -> CALLS.get(id).last().commit(Write.put(args.get(1), args.get(2)), Write.delete(args.get(3))));
+      case "recipe":
+        RECIPES.put(id, new RecipeCall(CLIENTS.get(args.get(1)), args.get(2), args.get(3), words.get(6).getAsJsonObject()));
+        return null;
+      case "turns": return RECIPES.get(id).seen();
+      case "end": return RECIPES.get(id).end(args.get(1), args.get(2));
+      case "cancelRecipe": return RECIPES.get(id).cancel();
+      case "instances": return resultOf(() -> CLIENTS.get(id).instances(args.get(1)));
+      case "watchedInstances":
+        if (!GROUPS.containsKey(id)) GROUPS.put(id, CLIENTS.get(id).watchInstances(args.get(1)));
+        return GROUPS.get(id).value();
       case "get": return CLIENTS.get(id).get(args.get(1)).map(String::new).orElse(null);
       case "leader": return CLIENTS.get(id).leader(args.get(1)).orElse(null);
       case "stepDown": return CLIENTS.get(id).requestStepDown(args.get(1)).orElse(null);
@@ -273,7 +293,7 @@ public class Scenarios {
     new BufferedReader(new InputStreamReader(System.in, StandardCharsets.UTF_8)).lines().forEach(line -> {
       var request = JSON.fromJson(line, JsonArray.class);
       var command = request.get(1).getAsString();
-      Executor executor = Set.of("begin", "follow").contains(command) ? Runnable::run : pool; // The next line may refer to its call.
+      Executor executor = Set.of("begin", "follow", "recipe").contains(command) ? Runnable::run : pool; // The next line may refer to its call.
       executor.execute(() -> {
         try {
           System.out.println(JSON.toJson(new Object[] {request.get(0), run(command, request)}));

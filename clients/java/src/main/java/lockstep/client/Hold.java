@@ -18,12 +18,14 @@ public final class Hold implements AutoCloseable {
 
   /** Completes when the release is over. */
   final CompletableFuture<Void> left = new CompletableFuture<>();
+  /** Its dependents run under the monitor, and must not block. */
+  final CompletableFuture<Void> stopping = new CompletableFuture<>();
   final Claim claim;
   private final Contender contender;
   private final Set<Hold> unreleased;
   private final Threads threads;
   private final Report report;
-  private final CompletableFuture<Void> stopping = new CompletableFuture<>(), signal = new CompletableFuture<>();
+  private final CompletableFuture<Void> signal = new CompletableFuture<>();
   private final AtomicBoolean isLeaving = new AtomicBoolean();
   /** Guards the fields below. A program may synchronize on the hold itself. */
   private final Object monitor = new Object();
@@ -138,8 +140,16 @@ public final class Hold implements AutoCloseable {
    * if the hold is already signalled. {@code cancelled} may be null.
    */
   <T, E extends Exception> T run(Work<T, E> work, CompletableFuture<Void> cancelled) throws E, InterruptedException {
-    if (isSignalled()) return null;
     var leaveSpan = report.enterSpan();
+    try {
+      return runOutsideSpan(work, cancelled);
+    } finally {
+      leaveSpan.run();
+    }
+  }
+
+  <T, E extends Exception> T runOutsideSpan(Work<T, E> work, CompletableFuture<Void> cancelled) throws E, InterruptedException {
+    if (isSignalled()) return null;
     var interrupter = new Interrupter();
     signal.thenRun(() -> {
       if (wasSignalled()) interrupter.interrupt();
@@ -153,7 +163,6 @@ public final class Hold implements AutoCloseable {
       throw interrupt;
     } finally {
       interrupter.end();
-      leaveSpan.run();
     }
   }
 

@@ -23,10 +23,10 @@ final class Holds {
   private final Set<Hold> unreleased = ConcurrentHashMap.newKeySet();
   private final CompletableFuture<Void> closed = new CompletableFuture<>();
 
-  Holds(Requests requests, Tracer tracer) {
+  Holds(Requests requests, Leases leases, Tracer tracer) {
     this.requests = requests;
     this.threads = requests.connection.threads;
-    this.shared = new Contender.Shared(requests, new Leases(requests), new ConcurrentHashMap<>());
+    this.shared = new Contender.Shared(requests, leases, new ConcurrentHashMap<>());
     this.tracer = tracer;
   }
 

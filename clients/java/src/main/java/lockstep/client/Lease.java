@@ -87,6 +87,14 @@ final class Lease {
     return dueAt <= state.freshUntil();
   }
 
+  /** Returns false if no contender needs renewals. */
+  synchronized boolean renewEarly() {
+    if (isGone || renewers.isEmpty()) return false;
+    isRenewalDemanded = true;
+    wake.release();
+    return true;
+  }
+
   void run() throws InterruptedException {
     while (!isGone) {
       long dueIn = nextRenewalIn();

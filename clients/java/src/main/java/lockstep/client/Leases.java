@@ -36,6 +36,11 @@ final class Leases {
     return new Slot(lease, room == 0 ? 0 : number);
   }
 
+  /** Renews some lease early. Returns false if none is being renewed. */
+  boolean renewAny() {
+    return running.stream().anyMatch(Lease::renewEarly);
+  }
+
   /** Gives the revocations a moment. A lease that is not revoked expires. */
   void close() throws InterruptedException {
     var all = List.copyOf(running);

@@ -100,10 +100,11 @@ public final class LockstepClient implements AutoCloseable {
 
   private LockstepClient(Requests requests, Tracer tracer) {
     this.requests = requests;
-    this.holds = new Holds(requests, tracer);
+    var leases = new Leases(requests);
+    this.holds = new Holds(requests, leases, tracer);
     this.elections = new Elections(requests, holds);
     this.keys = new Keys(requests);
-    requests.connection.threads.start(requests::probeWhileQuiet);
+    requests.connection.threads.start(() -> requests.probeWhileQuiet(leases::renewAny));
   }
 
   /** Returns a builder whose only endpoint is 127.0.0.1:2379. */
@@ -208,6 +209,54 @@ public final class LockstepClient implements AutoCloseable {
   /** Asks the current leader to stop its work and release, and returns that leader. */
   public Optional<Leader> requestStepDown(String name) throws InterruptedException {
     return elections.requestStepDown(name);
+  }
+
+  /** Like {@link #schedule(String, JobOptions, LockOptions, JobWork)}, with the default options. */
+  public void schedule(String name, JobOptions job, JobWork work) throws InterruptedException {
+    schedule(name, job, LockOptions.defaults(), work);
+  }
+
+  /**
+   * Runs the work for each due time, on one of all instances that make this call. It runs on another
+   * thread, while this thread waits. An exception is logged, and the run is tried again. If its holder
+   * is lost or stops, another instance repeats it.
+   *
+   * <p>The call waits out an outage. It ends when the client closes, when the work throws an Error, or when
+   * the program interrupts this thread, which also interrupts the work.
+   */
+  public void schedule(String name, JobOptions job, LockOptions options, JobWork work) throws InterruptedException {
+    var recipe = new Recipe(this, holds, "job", name, options);
+    recipe.run(new ScheduledJob(recipe, job, work)::run);
+  }
+
+  /** Like {@link #share(String, GroupOptions, LockOptions, PartitionWork)}, with the default options. */
+  public void share(String name, GroupOptions group, PartitionWork work) throws InterruptedException {
+    share(name, group, LockOptions.defaults(), work);
+  }
+
+  /**
+   * Spreads the partitions evenly over all instances that make this call, and runs the work on a thread
+   * for each partition of this one. When a partition moves, its work has the grace to finish. Work that
+   * ends earlier runs again after a pause, and its exception is logged. The call ends as
+   * {@link #schedule(String, JobOptions, LockOptions, JobWork)} does, once all work has ended.
+   *
+   * @throws RefusedException if live instances have another number of partitions
+   */
+  public void share(String name, GroupOptions group, LockOptions options, PartitionWork work) throws InterruptedException {
+    var recipe = new Recipe(this, holds, "group", name, options);
+    recipe.run(new GroupInstance(recipe, group, work)::run);
+  }
+
+  /** Returns the live instances of a group, in the order of their ids. */
+  public List<Instance> instances(String name) throws InterruptedException {
+    var prefix = GroupView.prefixOf(name);
+    return GroupView.of(prefix, list(prefix)).instances();
+  }
+
+  /** Like {@link #instances}, as a value that stays current. See {@link #config(String, Function)}. */
+  public Config<List<Instance>> watchInstances(String name) throws InterruptedException {
+    var prefix = GroupView.prefixOf(name);
+    return config(prefix, keys -> GroupView.of(prefix, keys).instances());
   }
 
   /** Returns a key's value from a linearizable read. */

@@ -50,6 +50,11 @@ final class Report {
         "For the configuration {}, {} threw {} at revision {}", quoted(prefix), what, failure.getClass().getName(), revision);
   }
 
+  /** No caller gets the exception of a recipe's work, so this record has it. {@code cause} may be null. */
+  static void ofRecipe(String kind, String name, String text, Exception cause) {
+    Log.write(Level.WARN, kind, Map.of("name", name), "The {} {} {}", kind, quoted(name), text, cause);
+  }
+
   void waiting() {
     start("lockstep.wait");
     log(Level.DEBUG, "wait", "Waiting for {}", null, null);
@@ -115,7 +120,7 @@ final class Report {
   }
 
   /** A name may come from the program's users, and must not forge a line of the log. */
-  private static String quoted(String name) {
+  static String quoted(String name) {
     return '"' + name.replaceAll("[\\p{Cc}\\u2028\\u2029]", "?") + '"';
   }
 }

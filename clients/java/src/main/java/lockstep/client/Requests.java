@@ -11,6 +11,7 @@ import java.util.TreeSet;
 import java.util.concurrent.Semaphore;
 import java.util.concurrent.atomic.AtomicInteger;
 import java.util.concurrent.atomic.AtomicLong;
+import java.util.function.BooleanSupplier;
 import lockstep.wire.Compare;
 import lockstep.wire.DeleteRangeRequest;
 import lockstep.wire.KeyValue;
@@ -101,14 +102,14 @@ final class Requests {
   /**
    * Finds a silent member when no request would. To a waiter or a configuration, it looks like an
    * idle watch. And callers that are interrupted sooner than an attempt ends never see a timeout.
-   * Holders need no probe, because they renew.
+   * Holders need no probe, because they renew. If the client renews a lease, an early renewal is the probe.
    */
-  void probeWhileQuiet() throws InterruptedException {
+  void probeWhileQuiet(BooleanSupplier renewAny) throws InterruptedException {
     for (; !connection.sessions.isClosed; NANOSECONDS.sleep(SECOND)) {
       if (listeners.get() == 0 && !connection.health.isSuspect || now() - connection.health.answeredAt < SECOND) continue;
       connection.health.isSuspect = false;
       try {
-        probe();
+        if (!renewAny.getAsBoolean()) probe();
       } catch (LockstepException failure) {
         // A failure has ended the session's watches.
       }

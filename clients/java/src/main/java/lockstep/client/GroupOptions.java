@@ -1,0 +1,37 @@
+package lockstep.client;
+
+import static java.util.Objects.requireNonNull;
+
+import java.util.concurrent.ThreadFactory;
+
+/** Describes shared work. They are immutable: each method returns a copy. */
+public final class GroupOptions {
+  /** A plan for this many has under 400 KB. */
+  private static final int PARTITIONS_MAX = 65_536;
+
+  final int partitions;
+  final String value;
+  final ThreadFactory threads;
+
+  private GroupOptions(int partitions, String value, ThreadFactory threads) {
+    this.partitions = partitions;
+    this.value = value;
+    this.threads = threads;
+  }
+
+  /** Takes their number, which all instances must agree on. They are numbered from 0. */
+  public static GroupOptions partitions(int count) {
+    Arguments.require(count >= 1 && count <= PARTITIONS_MAX, "partitions must be from 1 to " + PARTITIONS_MAX + ", not " + count);
+    return new GroupOptions(count, "", task -> new Thread(task, Thread.currentThread().getName() + "-partition"));
+  }
+
+  /** Sets what this instance publishes, such as its address. Default: empty. */
+  public GroupOptions withValue(String value) {
+    return new GroupOptions(partitions, requireNonNull(value, "value").isEmpty() ? value : Arguments.text("value", value), threads);
+  }
+
+  /** Sets what makes each partition's thread, for example {@code Thread.ofVirtual().factory()}. Default: platform threads. */
+  public GroupOptions withThreads(ThreadFactory threads) {
+    return new GroupOptions(partitions, value, requireNonNull(threads, "threads"));
+  }
+}
