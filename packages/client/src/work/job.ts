@@ -94,7 +94,8 @@ export class ScheduledJob {
 
   /** Returns whether the work failed. Throws if it was interrupted, which is no failure. */
   async #attempt(hold: KeyHold, due: Date, attempt: number): Promise<boolean> {
-    hold.assertHeld();
+    // Work that returned at once on this signal would be recorded as done.
+    hold.stopping.throwIfAborted();
     try {
       await this.#work(hold, { due, attempt });
     } catch (error) {
