@@ -11,8 +11,8 @@ import { CONTROL_FD, Order, type Plan, Report } from './control.ts';
 import { advance } from './virtual-node.ts';
 
 const IDLE_STEP_MS = 10;
-/** No flag sets it. */
-const HASH_CHECKS = 'hashCheckEntries: 1e4';
+/** No flag sets this distance. A build has it in one of two forms. */
+const HASH_CHECKS = /(?<=^var HASH_CHECK_ENTRIES = |^hashCheckEntries: )1e4/m;
 
 const plan = JSON.parse(process.argv[2]!) as Plan;
 const report = Buffer.of(Report.starting);
@@ -56,8 +56,8 @@ function step(): void {
 async function serve(): Promise<void> {
   const main = pathToFileURL(plan.main);
   const built = readFileSync(new URL('bundle/lockstep.js', main), 'latin1');
-  assert(built.includes(HASH_CHECKS), `the bundle lacks '${HASH_CHECKS}'`);
-  const source = built.replace(HASH_CHECKS, `hashCheckEntries: ${plan.hashCheckEntries}`);
+  assert(HASH_CHECKS.test(built), 'the distance of hash checks was not found in the bundle');
+  const source = built.replace(HASH_CHECKS, String(plan.hashCheckEntries));
   const bundle = { exports: {} as { run(): Promise<void> } };
   runInThisContext(source, 'bundle')(bundle, createRequire(main), createRequire, main.href);
   await Promise.all(
