@@ -4,6 +4,7 @@ import os
 import re
 import socket
 from collections.abc import Iterable, Mapping, Sequence
+from functools import cache
 from ipaddress import IPv6Address
 from math import inf
 from ssl import SSLContext
@@ -11,6 +12,7 @@ from ssl import SSLContext
 from ._etcd import Fields
 
 ENDPOINT = re.compile(r"(?:(https?)://)?((?:[\w-]{1,63}\b\.?)++|\[[\da-f:.]+\])(?::(\d{1,5}))?/?")
+SURROGATE = re.compile("[\ud800-\udfff]")
 SECONDS_MAX = 2_147_483
 # Each name takes three of the 128 operations that a transaction may have by default.
 NAMES_MAX = 40
@@ -29,7 +31,7 @@ def seconds(what: str, value: float, least: float, most: float = SECONDS_MAX) ->
 def text(what: str, value: str) -> str:
     if not isinstance(value, str):
         raise TypeError(f"{what} must be a string, not {type(value).__name__}")
-    if not value or re.search("[\ud800-\udfff]", value):
+    if not value or SURROGATE.search(value):
         raise ValueError(f"{what} must be non-empty, well-formed text")
     return value
 
@@ -96,6 +98,12 @@ class Settings:
         self.grace = seconds("grace", grace, 0)
 
 
+@cache
+def owner_of(pid: int) -> str:
+    """`gethostname` gives the GIL away, which is slow among many threads."""
+    return f"{socket.gethostname()}:{pid}"
+
+
 class Claim:
     def __init__(
         self,
@@ -112,7 +120,7 @@ class Claim:
         self.names = tuple([text("name", name) for name in names])
         # For messages.
         self.name = ",".join(names)
-        self.value = f"{socket.gethostname()}:{os.getpid()}" if value is None else value
+        self.value = owner_of(os.getpid()) if value is None else value
         if text("An owner or value", self.value).startswith(READER):
             raise ValueError(f"An owner or value must not begin with {READER!r}, a reader's mark")
         if SEMAPHORE.match(self.value):  # A semaphore would hold beside this lock.

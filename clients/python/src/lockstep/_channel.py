@@ -20,6 +20,7 @@ from ._etcd import Message, Method
 CANCELLED, UNKNOWN, DEADLINE_EXCEEDED, UNIMPLEMENTED, INTERNAL, UNAVAILABLE = 1, 2, 4, 12, 13, 14
 NOT_PROPOSED = (": no leader", ": too many requests", "for learner")
 WINDOW_BYTES = 4 * 1024 * 1024
+READ_BYTES = 64 * 1024
 MESSAGE_HEAD, FRAME_HEAD, GOAWAY = 5, 9, 7
 
 
@@ -53,7 +54,7 @@ class Stream:
         self.has_last = False
 
 
-class Channel(asyncio.Protocol):
+class Channel(asyncio.BufferedProtocol):
     def __init__(self, headers: dict[str, str], on_end: Callable[[Failure], None]) -> None:
         """`on_end` is called when the connection takes no new calls."""
         self._headers, self._on_end = headers, on_end
@@ -63,6 +64,8 @@ class Channel(asyncio.Protocol):
         self._transport: asyncio.Transport | None = None
         self._streams: dict[int, Stream] = {}
         self._input = bytearray()
+        # Without it, asyncio would allocate 256 KiB for each read.
+        self._buffer = memoryview(bytearray(READ_BYTES))
         self._will_flush = False
         self._http.initiate_connection()
         self._http.update_settings(
@@ -111,8 +114,11 @@ class Channel(asyncio.Protocol):
             self._transport = None
             self._end_after(0, Failure(str(error or "") or "the connection was closed"))
 
-    def data_received(self, data: bytes) -> None:
-        self._input += data
+    def get_buffer(self, sizehint: int) -> memoryview:
+        return self._buffer
+
+    def buffer_updated(self, nbytes: int) -> None:
+        self._input += self._buffer[:nbytes]
         if self._input.startswith(b"HTTP/1."):
             return self._abort(ONLY_HTTP1)
         try:
@@ -125,7 +131,8 @@ class Channel(asyncio.Protocol):
                 self._on_frame(take(self._input, FRAME_HEAD + size))
         except (H2Error, DecodeError, ValueError) as error:
             self.close(f"not an etcd reply: {error}")
-        self._flush_soon()
+        if not self._will_flush:
+            self._flush()
 
     def _on_frame(self, frame: bytes) -> None:
         # After a GOAWAY, h2 would reject the replies that a stopping member still sends.

@@ -3,6 +3,8 @@ holds, and that revision is its token. No key is used twice, so a late release i
 
 A claim of several names joins all queues in one transaction. Any two contenders then have the
 same order in every queue, so none can wait for each other.
+
+If the next waiter belongs to the same client, the release also carries that waiter's next read.
 """
 
 import asyncio
@@ -15,12 +17,15 @@ from ._clock import monotonic
 from ._connection import PAUSE, Answer
 from ._errors import ClientError, LockBusyError, RefusedError, UnreachableError
 from ._etcd import NEWEST_FIRST, TXN, Fields, Message, created_at, prefix_range
-from ._lease import Lease, Leases
+from ._lease import Lease, Leases, Successor
+from ._native import Latch
 from ._queue import WIDER, blockers_of, is_nested
-from ._session import Reply
+from ._session import SILENCE, Reply
 
 # A shorter hold needs no watch: its release shows whether it has lasted.
 WATCH_AFTER = 0.05
+# For so long, a waiter behind another contender of its client needs no watch either.
+HAND_OVER_WITHIN = 1
 LEAVE_MIN, LEAVE_MAX = 1, 5
 
 
@@ -58,6 +63,7 @@ class Contender:
         await lease.prepare(since)
         self.keys = [f"{name}/{lease.id:x}{suffix}".encode() for name in claim.names]
         lease.keys.update(self.keys)
+        self._leases.successors.update(dict.fromkeys(self.keys))
         older, due_at = await self._join(lease), inf
         while not (self.is_removed or self.is_rewritten or lease.is_gone):
             if older and monotonic() >= give_up_at:
@@ -66,8 +72,11 @@ class Contender:
                 # A waiter keeps its position through an outage if its lease survives.
                 await self._renewal()
             elif older:
-                queue = prefix_range(f"{claim.name}/") if len(older) > 1 else None
-                await self._last_read.change([*older, *self.keys], give_up_at, queue)
+                if answer := await self._await_turn(older, give_up_at):
+                    self._last_read = answer
+                    self._note(self._own_in(answer.reply))
+                    older = self._older(answer.reply)
+                    continue
             elif older is not None:
                 # The time is fixed, so that slow renewals cannot put the hold off for ever.
                 due_at = min(due_at, monotonic())
@@ -83,7 +92,6 @@ class Contender:
         return False
 
     async def follow(self) -> None:
-        await asyncio.sleep(WATCH_AFTER)
         while not self.is_removed:
             await self._last_read.change(self.keys, inf)
             try:
@@ -103,26 +111,49 @@ class Contender:
         if lease is None:
             return True
         may_remain = self.token > 0 or self._has_unanswered_join
+        waiters = self._take_successors()
         try:
             if may_remain:
                 limit = min(max(lease.expires_at - monotonic(), LEAVE_MIN), LEAVE_MAX)
                 with suppress(ClientError, TimeoutError):
                     async with asyncio.timeout(limit):
-                        await self._delete()
+                        await self._delete(waiters[0] if waiters else None)
                     may_remain = False
         finally:
+            for waiter in waiters:
+                waiter.reply.settle(None)
             if may_remain or self._has_unanswered_join:
                 lease.sweep(self.keys, may_return=self._has_unanswered_join)
             lease.free(self.keys, len(self._claim.names))
         return not may_remain
 
-    async def _delete(self) -> None:
-        request = {"success": [{"delete": {"key": key, "prev_kv": True}} for key in self.keys]}
-        repeated = asyncio.Event()
-        answer = await self._connection.call(TXN, request, on_unanswered=repeated.set)
+    async def _await_turn(self, older: list[bytes], give_up_at: float) -> Answer | None:
+        """Waits until the queue may have changed. Returns the next read, if a release made it."""
+        successors, key = self._leases.successors, older[0]
+        if len(older) == 1 and key in successors and not successors[key]:
+            successors[key] = own = Successor(self._own_reads(), self._queues(), Reply())
+            try:
+                outcome = await own.reply.within(min(give_up_at - monotonic(), HAND_OVER_WITHIN))
+            finally:
+                if key in successors:
+                    successors[key] = None
+            if outcome is not SILENCE:
+                return outcome if isinstance(outcome, Answer) else None
+        queue = prefix_range(f"{self._claim.name}/") if len(older) > 1 else None
+        await self._last_read.change([*older, *self.keys], give_up_at, queue)
+        return None
+
+    async def _delete(self, waiter: Successor | None) -> None:
+        steps: list[Fields] = [{"delete": {"key": key, "prev_kv": True}} for key in self.keys]
+        if waiter:
+            steps = [*waiter.own_reads, *steps, *waiter.queues]
+        repeated = Latch()
+        answer = await self._connection.call(TXN, {"success": steps}, on_unanswered=repeated.set)
+        if waiter:
+            waiter.reply.settle(answer)
         deleted = [kv for each in answer.reply.responses for kv in each.delete.prev_kvs]
         # A second attempt may find the first one's deletion of all keys.
-        if deleted or not repeated.is_set():
+        if deleted or not repeated.is_set:
             self._note(deleted)
 
     async def _join(self, lease: Lease) -> list[bytes] | None:
@@ -204,8 +235,13 @@ class Contender:
         versions = [kv.version for kv in found if kv.create_revision == self.token]
         if len(versions) < len(self.keys):
             self.is_removed = True
+            for waiter in self._take_successors():
+                waiter.reply.settle(None)
         elif max(versions) > 1:
             self.is_rewritten = True
+
+    def _take_successors(self) -> list[Successor]:
+        return [each for key in self.keys if (each := self._leases.successors.pop(key, None))]
 
     def _busy(self) -> LockBusyError:
         return LockBusyError(f"{self._claim.name!r} is taken after a wait of {self._claim.wait} s")

@@ -8,6 +8,7 @@ import select
 import selectors
 from collections import deque
 from collections.abc import Awaitable, Callable
+from functools import partial
 from typing import Any, TypeVar
 
 from ._arguments import Settings
@@ -84,7 +85,11 @@ class Engine:
         self.is_closed = False
         self._settings = settings
         self._jobs = deque[Tenure | Call[Any]]()
-        self._is_used = self._is_started = self._is_probing = False
+        self._posted = deque[Callable[[], None]]()
+        self._running: dict[Tenure, asyncio.Task[None]] = {}
+        self._is_used = self._is_started = self._is_probing = self._is_closing = False
+        # The thread has been woken, and has not yet looked for jobs.
+        self._is_woken = False
         self._leases: Leases | None = None
         self._start_permits = [None]
         self._wake: Callable[[], None] = lambda: None
@@ -119,7 +124,14 @@ class Engine:
         if not self._is_started:
             start_thread(self._run)
             self._is_started = True
-        self._wake()
+        # Waking is a system call. If an exception interrupts it, the next inspection catches up.
+        if not self._is_woken:
+            self._is_woken = True
+            self._wake()
+
+    def _post(self, callback: Callable[[], None]) -> None:
+        self._posted.append(callback)
+        self._rouse()
 
     def _run(self) -> None:
         try:
@@ -152,40 +164,43 @@ class Engine:
 
     async def _serve(self) -> None:
         self._leases = leases = Leases(Connection(self._settings))
-        running: dict[asyncio.Task[None], Tenure] = {}
-        woken, inspect_at, is_closing = Reply(), 0.0, False
-        self._wake = on_this_loop(lambda: woken.settle(None))
-
-        def on_done(task: asyncio.Task[None]) -> None:
-            del running[task]
-            if is_closing:
-                woken.settle(None)
-
+        self._wake = on_this_loop(partial(self._take_jobs, leases))
         while True:
-            while self._jobs:
-                job = self._jobs.popleft()
-                if isinstance(job, Call):
-                    leases.connection.spawn(job.run(leases))
-                elif self.is_closed:
-                    job.abort(ClientClosedError())
-                else:
-                    running[task := leases.connection.spawn(job.run(leases))] = job
-                    task.add_done_callback(on_done)
-                    del task
-                del job  # Its error may refer to the client, which could then not be collected.
-            if self.is_closed and not is_closing:
-                is_closing = True
-                for tenure in running.values():
-                    tenure.ask_to_stop("closed")
-            if is_closing and not running:
+            self._tick = Reply()
+            self._take_jobs(leases)
+            if self._is_closing and not self._running:
                 break
-            if monotonic() >= inspect_at:
-                inspect_at = monotonic() + INSPECT_EVERY
-                inspect(list(running.values()))
-            woken = Reply()
-            await woken.within(INSPECT_EVERY)
+            inspect(list(self._running))
+            await self._tick.within(INSPECT_EVERY)
         await leases.close()
         await leases.connection.close()
+
+    def _take_jobs(self, leases: Leases) -> None:
+        self._is_woken = False
+        if self._is_closing and not self._running:
+            return  # `_end` aborts the jobs that come now.
+        while self._jobs:
+            if isinstance(job := self._jobs.popleft(), Call):
+                leases.connection.spawn(job.run(leases))
+            elif self.is_closed:
+                job.abort(ClientClosedError())
+            else:
+                self._running[job] = asyncio.create_task(self._run_tenure(job, leases))
+        while self._posted:
+            self._posted.popleft()()
+        if self.is_closed and not self._is_closing:
+            self._is_closing = True
+            self._tick.settle(None)
+            for tenure in self._running:
+                tenure.ask_to_stop("closed")
+
+    async def _run_tenure(self, tenure: Tenure, leases: Leases) -> None:
+        try:
+            await tenure.run(leases, self._post)
+        finally:
+            del self._running[tenure]
+            if self._is_closing and not self._running:
+                self._tick.settle(None)
 
 
 def inspect(tenures: list[Tenure]) -> None:

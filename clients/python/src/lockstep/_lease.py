@@ -8,12 +8,13 @@ import asyncio
 from collections.abc import Callable
 from contextlib import suppress
 from math import ceil, inf
+from typing import NamedTuple
 
 from ._arguments import Claim
 from ._clock import monotonic
 from ._connection import ATTEMPT, PAUSE, Connection
 from ._errors import ClientError, RefusedError, UnreachableError
-from ._etcd import GRANT, KEEP_ALIVE, REVOKE, TIME_TO_LIVE, TXN
+from ._etcd import GRANT, KEEP_ALIVE, REVOKE, TIME_TO_LIVE, TXN, Fields
 from ._session import Reply, Session
 
 # Of (TTL - margin). That is a quarter of the TTL with the default margin.
@@ -59,13 +60,17 @@ class Lease:
 
     async def prepare(self, since: float) -> None:
         """Grants or refreshes it. Callers take turns, so a cancelled one fails no other."""
+        if not self.id:
+            await self._grant(since)
+        self.freshen(monotonic())
+
+    async def _grant(self, since: float) -> None:
         async with self._granting:
             if not self.id:
                 grant = await self._connection.call(GRANT, {"ttl": self._ttl}, since=since)
                 self.id, self._ttl, self.sent_at = grant.reply.id, grant.reply.ttl, grant.sent_at
                 self._audited = grant.session
                 self._wake.settle(None)
-        self.freshen(monotonic())
 
     def freshen(self, due_at: float) -> bool:
         """Whether a hold that is due then may start. Renews early, so that few have to wait."""
@@ -169,9 +174,20 @@ class Lease:
                     return
 
 
+class Successor(NamedTuple):
+    """A waiter's next read, which goes before and after the deletions of a release."""
+
+    own_reads: list[Fields]
+    queues: list[Fields]
+    # Gets the release's answer, or None if the waiter must read by itself.
+    reply: Reply
+
+
 class Leases:
     def __init__(self, connection: Connection) -> None:
         self.connection = connection
+        # Each key of this client's contenders, with the one that waits directly behind it.
+        self.successors: dict[bytes, Successor | None] = {}
         self._newest: dict[tuple[int, float | None], Lease] = {}
         self._running: set[asyncio.Task[None]] = set()
 

@@ -10,7 +10,7 @@ from typing import Any
 from ._arguments import Claim
 from ._clock import monotonic
 from ._errors import LOSSES, ClientClosedError, LockBusyError, Reason
-from ._log import log
+from ._log import is_wanted, log
 
 # A longer wait is logged at INFO.
 SLOW_WAIT = 1
@@ -92,7 +92,8 @@ class Report:
             self._end(outcome=outcome)
 
     def _log(self, level: int, event: str, message: str, *args: object, **facts: object) -> None:
-        log(level, event, message, self._claim.name, *args, **self._facts, **facts)
+        if is_wanted(level):
+            log(level, event, message, self._claim.name, *args, **self._facts, **facts)
 
     def _start(self, name: str) -> None:
         tracer = self._trace.get_tracer("lockstep")

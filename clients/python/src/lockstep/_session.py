@@ -5,8 +5,11 @@ from collections import deque
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from itertools import count
+from math import inf
+from typing import Any
 
 from ._channel import ONLY_HTTP1, UNIMPLEMENTED, Channel, Failure, Receiver
+from ._clock import monotonic
 from ._endpoint import Endpoint
 from ._etcd import PIPELINE, TXN, WATCH, Fields, Message, Method
 from ._gateway import Gateway
@@ -16,17 +19,21 @@ SILENCE = Failure("no answer in time")
 
 
 class Reply(asyncio.Future[Message | Failure]):
-    def settle(self, outcome: Message | Failure) -> None:
+    def settle(self, outcome: Message | Failure = SILENCE) -> None:
         if not self.done():
             self.set_result(outcome)
 
     async def within(self, seconds: float) -> Message | Failure:
         """The loop reads before it runs timers, so a wait for the GIL is not taken for silence."""
-        timer = self.get_loop().call_later(seconds, self.settle, SILENCE)
+        if seconds == inf:
+            return await self
+        loop: Any = self.get_loop()
+        alarms = loop.alarms_near(due := monotonic() + seconds)
+        alarms[self.settle] = due
         try:
             return await self
         finally:
-            timer.cancel()
+            del alarms[self.settle]
 
 
 class Session:

@@ -21,12 +21,12 @@ from ._arguments import Claim, Settings
 from ._callers import Caller, this_thread
 from ._clock import monotonic
 from ._connection import Connection
-from ._contender import Contender
+from ._contender import WATCH_AFTER, Contender
 from ._errors import ClientClosedError, LockLostError, Reason, RefusedError, is_no_space
 from ._etcd import TXN, Fields, created_at
 from ._finished import Start
 from ._lease import Lease, Leases
-from ._native import Latch, on_this_loop
+from ._native import Latch
 from ._report import Report
 from ._session import Reply
 
@@ -92,6 +92,8 @@ class Tenure:
         # Other holds may renew the lease after this one has stopped.
         self._safe_until = self._expires_at = inf
         self._wake: Callable[[], object] = lambda: None
+        # The task of `run`, while a stop has to cancel it.
+        self._waiter: asyncio.Task[Any] | None = None
         self._enter_context()
 
     @property
@@ -223,16 +225,17 @@ class Tenure:
         if self._moves or not self.is_open:
             self._wake()
 
-    async def run(self, leases: Leases) -> None:
+    async def run(self, leases: Leases, post: Callable[[Callable[[], None]], None]) -> None:
+        """`post` runs a callback on the client's thread."""
         self._changed = Reply()
-        self._wake = on_this_loop(self._on_change)
+        self._wake = partial(post, self._on_wake)
         self._contender = Contender(leases, self.claim, self._on_change)
         try:
             await self._wait(leases)
             self.outer = []
             self.decided.set()
             if self._lease:
-                await self._hold(self._lease, leases.connection.spawn(self._contender.follow()))
+                await self._hold(self._lease, leases.connection)
             self._is_released = await self._contender.leave()
         finally:
             self.abort(ClientClosedError())
@@ -246,17 +249,20 @@ class Tenure:
             latch.set()
 
     async def _wait(self, leases: Leases) -> None:
-        waiting = leases.connection.spawn(self._acquire(leases))
-        waiting.add_done_callback(lambda _: self._on_change())
-        while not waiting.done() and not self._moves and self.is_open:
-            self._changed = Reply()
-            await self._changed
-        if waiting.cancel():
-            await asyncio.wait([waiting])
-        self._failure = ClientClosedError() if waiting.cancelled() else waiting.exception()
-        if self._failure is None:
+        self._waiter = task = asyncio.current_task()
+        assert task
+        try:
+            if self._moves or not self.is_open:
+                raise ClientClosedError()
+            await self._acquire(leases)
             self.token, self._lease = self._contender.token, self._contender.lease
             self.granted_at = monotonic()
+        except asyncio.CancelledError:
+            task.uncancel()
+            self._failure = ClientClosedError()
+        except Exception as error:
+            self._failure = error
+        self._waiter = None
 
     async def _acquire(self, leases: Leases) -> None:
         was_full = False
@@ -274,8 +280,8 @@ class Tenure:
             await self._contender.leave()
             self._contender = Contender(leases, self.claim, self._on_change)
 
-    async def _hold(self, lease: Lease, watch: asyncio.Task[None]) -> None:
-        is_reported = False
+    async def _hold(self, lease: Lease, connection: Connection) -> None:
+        is_reported, watch, watch_at = False, None, self.granted_at + WATCH_AFTER
         while True:
             if (loss := self.loss()) and not is_reported:
                 is_reported = True
@@ -294,14 +300,23 @@ class Tenure:
                 self._expires_at = min(self._expires_at, lease.expires_at)
                 due = self._expires_at if self.why(State.LOST) else self._safe_until
             self._changed = Reply()
-            await self._changed.within(due - monotonic())
-        watch.cancel()
+            if (now := monotonic()) >= watch_at:
+                watch, watch_at = connection.spawn(self._contender.follow()), inf
+            await self._changed.within(min(due, watch_at) - now)
+        if watch:
+            watch.cancel()
         if is_over == "closed":  # The program may never call `release`, which would end the span.
             self.left.listen(lambda: _log.later(self.report_end))
 
     def _enter_context(self) -> None:
         """For the caller and for the waiter, which `wait_for` and `shield` make another task."""
         entered.set([*(each for each in entered.get() if each.is_open and each is not self), self])
+
+    def _on_wake(self) -> None:
+        if self._waiter and (self._moves or not self.is_open):
+            self._waiter.cancel()
+            self._waiter = None
+        self._on_change()
 
     def _on_change(self) -> None:
         self._changed.settle(None)
