@@ -8,9 +8,8 @@ import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'v
 import type { BackupReport } from '../../packages/admin/src/api.ts';
 import { newKeyPair } from '../../packages/backup/src/index.ts';
 import { command, redisCall, reported, reportOf } from '../support/backup.ts';
-import { Cluster, MAIN, type Member } from '../support/cluster.ts';
+import { Cluster, type Member } from '../support/cluster.ts';
 import { freePorts } from '../support/ports.ts';
-import { previousBuild, RELEASES } from '../support/previous-build.ts';
 import { Redis } from '../support/redis.ts';
 import { restoring } from '../support/restore.ts';
 import { isLong } from '../support/rounds.ts';
@@ -72,7 +71,7 @@ describe.runIf(testsWithS3)('a continuous backup to S3', () => {
     front.isFull = true;
     const archive = `${s3.url}/full`;
     const flags = ['--backup-to', archive, '--backup-encrypt-to', publicKey];
-    const cluster = await Cluster.start(1, [...flags, '--max-feature-level', '3'], {
+    const cluster = await Cluster.start(1, flags, {
       env: () => s3Environment(front.endpoint),
     });
     onTestFinished(() => cluster.stop());
@@ -224,35 +223,6 @@ describe.runIf(testsWithS3)('a continuous backup to S3', () => {
     },
   );
 });
-
-it.runIf(isLong)(
-  'the first upgraded member backs up a cluster of a release without backups',
-  async (test) => {
-    const { main, missing } = previousBuild(RELEASES[2]);
-    if (main === undefined) return test.skip(missing);
-    const archive = join(directory, 'mixed');
-    const env = (name: string) => (name === 'n3' ? { LOCKSTEP_BACKUP_TO: archive } : {});
-    const cluster = await Cluster.start(3, [], { main, env });
-    onTestFinished(() => cluster.stop());
-    const [old, , upgraded] = cluster.members as [Member, Member, Member];
-    await upgraded.stop('SIGTERM');
-    upgraded.main = MAIN;
-    upgraded.start();
-    await cluster.allHealthy();
-    await until(async () => (await reportOf(upgraded)).backup!.without.length > 0, PATIENCE_MS);
-    await redisCall(old, 'SET', 'key', 'value');
-    const { revision } = (await old.status())!.self;
-    await until(
-      async () => (await reportOf(upgraded)).backup?.newest?.revision === revision,
-      PATIENCE_MS,
-    );
-    expect((await reportOf(upgraded)).alarms).toMatchObject([{ id: 'backup-missing' }]);
-    const verified = await lockstep('backup', 'verify', archive);
-    expect(verified.code, verified.output).toBe(0);
-    expect(new Set(await cluster.stateHashes()).size).toBe(1);
-    expect(cluster.members.map(({ failures }) => failures)).toEqual([0, 0, 0]);
-  },
-);
 
 it.runIf(isLong && testsWith('chromium'))(
   'clients that only renew leases cause no upload, and the console says up to date',

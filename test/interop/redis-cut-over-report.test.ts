@@ -269,19 +269,6 @@ describe.runIf(testsWith('redis-server'))('a cut-over', () => {
     expect(await cutOver()).toMatchObject(says(0, /with 1 key/));
   });
 
-  it('refuses lists at feature level 4, and says that nothing was recorded', async () => {
-    const held = await Cluster.start(1, ['--max-feature-level', '4']);
-    onTestFinished(() => held.stop());
-    const { client, cutOver } = await forwarding([], held.members[0]);
-    await client.call('PFADD', 'visitors', 'me');
-    expect(await cutOver('--db', '0', '--db', '1', '--accept-risks')).toMatchObject(
-      says(1, /level 5/),
-    );
-    expect(await cutOver('--accept-risks')).toMatchObject(
-      says(0, /risk: .*below feature level 5.*\n.*lacks PFADD, which/),
-    );
-  });
-
   it('serves nothing from the old server at a member that has missed the switch', async () => {
     const network = new PeerNetwork();
     const peerProxy = async (_: string, port: number) => network.proxy(port, await freePort());

@@ -2,6 +2,7 @@
 import { existsSync, renameSync, rmSync, symlinkSync } from 'node:fs';
 import { join } from 'node:path';
 import { buildahIn, buildImage } from '../../scripts/image.js';
+import { PREVIOUS } from '../support/previous-build.ts';
 import { pack, ROOT } from '../support/tarballs.ts';
 import { TOOLS } from '../support/tools.ts';
 import { cloneOf } from './releases.ts';
@@ -25,7 +26,7 @@ async function build(tag: string, clone: string, archive: string): Promise<void>
 }
 
 await build('current', ROOT, join(directory, 'current.tar'));
-for (const version of scenario === 'upgrades' ? ['0.5.0', '0.6.0'] : []) {
+for (const version of scenario === 'upgrades' ? [PREVIOUS] : []) {
   const cached = join(TOOLS, `kubernetes-node/lockstep-${version}.tar`);
   if (!existsSync(cached)) await build(version, cloneOf(version), cached);
   symlinkSync(cached, join(directory, `${version}.tar`));

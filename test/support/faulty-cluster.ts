@@ -42,10 +42,10 @@ export class FaultyCluster {
     const faulty = new FaultyCluster(cluster, network, ports);
     for (const member of cluster.members) {
       await until(async () => {
-        const { id, featureLevel, version } = (await member.status())!.self;
+        const { id, featureLevel } = (await member.status())!.self;
         faulty.#ids.set(member, id);
         // A new cluster rises from level 1 to its own in one step.
-        return featureLevel > 1 || version === '0.1.0';
+        return featureLevel > 1;
       }, 60_000);
     }
     return faulty;

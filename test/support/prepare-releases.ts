@@ -13,7 +13,7 @@ const asEntry = (source: string): string =>
   `${source.replace(/^(?!#!|import )/m, 'export async function run() {\n')}\n}
   export const preload = () => import('./commands/serve.js');`;
 
-const STARTED = ['0.3.0', '0.4.0', '0.6.0', PREVIOUS];
+const STARTED = ['0.3.0', '0.4.0', PREVIOUS];
 
 for (const release of RELEASES.filter(({ version }) => STARTED.includes(version))) {
   const { main, missing } = previousBuild(release);

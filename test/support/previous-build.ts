@@ -13,7 +13,7 @@ export interface Release {
   readonly featureLevel: number;
 }
 
-/** Every release, oldest first. A cluster of any of them must upgrade to this build. */
+/** Every release, oldest first. The data of any of them must open in this build. */
 export const RELEASES: readonly Release[] = [
   { version: '0.1.0', commit: '59ea6a8', featureLevel: 1 },
   { version: '0.2.0', commit: 'e1a3074', featureLevel: 2 },

@@ -80,6 +80,7 @@ export const COSTLY: readonly string[] = [
     'system/running-out',
     'system/service',
     'system/stalls',
+    'system/stored-releases/stored-releases',
     'system/tenant-commands',
     'system/tenant-shares/shares',
   ),
@@ -151,6 +152,7 @@ export const LONG_ONLY: readonly string[] = inTest(
   'system/dismissal',
   'system/object-store',
   'system/prometheus',
+  'system/stored-logs/branches',
 );
 
 /** The most costly of `LONG_ONLY`. `.ci/all` runs them only with `--full`. */
@@ -187,7 +189,6 @@ export const RUN_THE_MANUAL: readonly string[] = inTest(
 
 /** These start first. Without an earlier run's durations, Vitest would go by the files' sizes. */
 export const LONGEST: readonly string[] = inTest(
-  'system/stored-releases/stored-releases',
   'interop/python/package',
   'system/one-holder/one-holder',
   'system/one-holder/pause',

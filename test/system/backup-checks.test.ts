@@ -37,11 +37,11 @@ it.runIf(testsWithMount)(
   },
 );
 
-it('0.4.0 and this version continue, list, verify and restore the same archive', async (test) => {
-  const { main, missing } = previousBuild(RELEASES[3]);
+it('the last release and this one continue, list, verify and restore the same archive', async (test) => {
+  const { main, missing } = previousBuild();
   if (main === undefined) return test.skip(missing);
   const archive = join(directory, 'held');
-  const flags = ['--backup-to', archive, '--max-feature-level', '4'];
+  const flags = ['--backup-to', archive, `--max-feature-level=${RELEASES.at(-1)!.featureLevel}`];
   const cluster = await start(1, flags, { main });
   const member = cluster.members[0]!;
   const { timeline } = (await appendSafely(member, 'old')).backup!;
@@ -83,25 +83,6 @@ it('0.4.0 and this version continue, list, verify and restore the same archive',
     });
   }
   expect(await restoredText(archive, [], { main })).toBe('old new last back');
-});
-
-it.runIf(isLong)('the first member upgraded from 0.4.0 uploads and checks', async (test) => {
-  const { main, missing } = previousBuild(RELEASES[3]);
-  if (main === undefined) return test.skip(missing);
-  const archive = join(directory, 'mixed');
-  const cluster = await start(3, ['--backup-to', archive], { main });
-  const leader = await cluster.leader();
-  const upgraded = cluster.members.find((member) => member !== leader)!;
-  await appendSafely(leader, 'old');
-  await upgraded.stop('SIGTERM');
-  upgraded.main = MAIN;
-  upgraded.start();
-  await cluster.allHealthy();
-  for (const member of [upgraded, leader]) {
-    const expected = { backup: { uploader: upgraded.name }, alarms: [] };
-    expect(await appendSafely(member, '+')).toMatchObject(expected);
-  }
-  expect(await restoredText(archive, [], { main })).toBe('old++');
 });
 
 it.runIf(isLong)('a copy beside its original gets a folder of its own', async () => {

@@ -106,17 +106,14 @@ describe('a Redis claim that cannot be queued', () => {
     expect(await setNx(member, 'next')).toBeGreaterThan(0);
   });
 
-  it('is only noted at level 3, and passes without a bridge', async () => {
+  it('passes at level 3, and without a bridge', async () => {
     const [old, unbridged] = [await bridgedMember(3), await bridgedMember(4, 'other')];
-    const noted = () => old.state.foreseenClaims().reduce((sum, { count }) => sum + count, 0);
     for (const [name, words] of REFUSED.filter(([name]) => name !== 'BLPOP')) {
-      const before = noted();
       for (const { redis } of [old, unbridged]) {
         await redis('FLUSHALL');
         await redis('SET', 'mine', 'me');
         expect(String(await redis(...words)), name).not.toMatch(/^NOPERM/);
       }
-      expect(noted(), name).toBeGreaterThan(before);
     }
     expect([old.causes(), unbridged.causes()]).toEqual([[], []]);
   });
@@ -280,7 +277,6 @@ describe('a Consul claim that cannot be queued', () => {
     }
     const old = await bridgedMember(3);
     expect((await old.consul(...claims[name](await old.session()))).status).toBe(200);
-    expect(old.state.foreseenClaims().map(({ cause }) => cause)).toEqual(member.causes());
   });
 
   it("lets the holder write its key by cas, and names the cause of a mirror's refusal", async () => {

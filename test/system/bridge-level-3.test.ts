@@ -85,6 +85,5 @@ it.runIf(main !== undefined)(
       await step(member, session, below);
       expect(member.state.stateHash(), `step ${at}`).toBe(old.stateHash());
     }
-    expect(member.state.foreseenClaims().length).toBeGreaterThan(5);
   },
 );

@@ -352,12 +352,6 @@ describe.skipIf(previous.main === undefined)('bridges of release 0.3.0', () => {
   ];
   let before: unknown;
 
-  async function upgrade(member: Member) {
-    await member.stop('SIGTERM');
-    member.main = MAIN;
-    member.start();
-    await cluster.allHealthy();
-  }
   beforeAll(async () => {
     cluster = await Cluster.start(2, [], {
       main: previous.main!,
@@ -369,27 +363,26 @@ describe.skipIf(previous.main === undefined)('bridges of release 0.3.0', () => {
     for (const [name, places] of STORED)
       expect((await operator.add(name, places)).status).toBe(200);
     before = await operator.ask('/api/bridges');
-    await upgrade(members[0]);
+    const zookeeper = await ZooKeeper.open(members[1].ports.zookeeper, 40_000);
+    await zookeeper.call(Op.create, body.create('/nest', ''));
+    await zookeeper.call(Op.create, body.create('/nest/n_', '', EPHEMERAL_SEQUENTIAL));
+    for (const member of members) await member.stop('SIGTERM');
+    zookeeper.close();
+    for (const member of members) {
+      member.main = MAIN;
+      member.start();
+    }
+    await cluster.allHealthy();
   });
   afterAll(() => cluster?.stop());
 
-  it('are examined by doctor before the last member is upgraded', async () => {
-    const zookeeper = await ZooKeeper.open(members[1].ports.zookeeper, 40_000);
-    onTestFinished(() => zookeeper.close());
-    await zookeeper.call(Op.create, body.create('/nest', ''));
-    await zookeeper.call(Op.create, body.create('/nest/n_', '', EPHEMERAL_SEQUENTIAL));
-    // This claim leaves no record, and goes through the member that is not upgraded.
-    const redis = await Redis.open(members[1].ports.redis);
-    onTestFinished(() => redis.close());
-    await redis.call('AUTH', 'secret');
-    await redis.call('LPOP', 'nest');
+  it('are examined by doctor', async () => {
     await operator.names();
     const found = await operator.doctor();
     expect(reasons(found('bridge-unserved'))).toEqual([
       expect.stringContaining(
-        "zookeeper '/nest/n_0000000000' of the bridged lock 'nest' will be refused once all members",
+        "zookeeper '/nest/n_0000000000' of the bridged lock 'nest' will be refused at its next claim",
       ),
-      expect.stringMatching(/redis 'nest' of the bridged lock 'nest' will be refused .* a list/),
     ]);
     expect(reasons(found('bridge-spelling'))).toEqual([
       expect.stringContaining(
@@ -400,7 +393,6 @@ describe.skipIf(previous.main === undefined)('bridges of release 0.3.0', () => {
       expect.stringContaining("etcd '/tasks*': other places have a separator"),
     ]);
     expect(found('bridges-unchecked')).toEqual([]);
-    expect((await members[0].status())?.self.featureLevel).toBe(3);
   });
 
   it('keep their places when the command that made them is repeated', async () => {
@@ -411,33 +403,16 @@ describe.skipIf(previous.main === undefined)('bridges of release 0.3.0', () => {
     expect(await operator.ask('/api/bridges')).toEqual(before);
   });
 
-  it('get no sibling while a member cannot be checked', async () => {
-    expect((await operator.add('new')).error).toContain('authentication cannot be checked on n2');
-    const { stderr } = await operatorAt(members[1]).lockstep(
-      'bridge',
-      'add',
-      'new',
-      '--without',
-      'redis',
-    );
-    expect(stderr).toContain('a place needs a location');
-    expect(await operator.add('new', {}, { crossAuthentication: true })).toMatchObject({
-      changed: true,
-      warnings: [expect.stringContaining('repeat this command once all members are upgraded')],
-    });
-  });
-
   it("raise an alarm, and new ones are refused, for another member's password", async () => {
-    await upgrade(members[1]);
-    await atLevel(members[0], 4);
     const differs = 'redis admits any client on n1, redis has its own password or users on n2';
     // Consul's port is closed, so it lets nobody in.
     expect((await operator.add('newer')).error).toBe(
       `this bridge would cross authentication: etcd admits any client, zookeeper admits any client, ${differs}`,
     );
+    await operator.add('new', {}, { crossAuthentication: true });
     await expect
       .poll(async () => (await operator.alarm(CROSSING))?.reason, PATIENT)
-      .toMatch(new RegExp(`${differs}.* 6 bridges`));
+      .toMatch(new RegExp(`${differs}.* 5 bridges`));
     const redis = await Redis.open(members[0].ports.redis);
     const etcd = new Etcd(members[1].ports.etcd);
     onTestFinished(() => void [redis.close(), etcd.close()]);

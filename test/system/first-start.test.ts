@@ -62,8 +62,7 @@ function etcdAt({ ports }: Member) {
 }
 
 const levelOf = async (member: Member) => (await member.status())?.self.featureLevel;
-/** The last release that waits for all members before it raises the level. */
-const previous = previousBuild(RELEASES[2]);
+const previous = previousBuild();
 
 describe('a new cluster', () => {
   it('serves its first request at the newest level, and refuses an older member by name', async () => {
@@ -83,28 +82,16 @@ describe('a new cluster', () => {
     if (previous.main === undefined) return;
     n3.main = previous.main;
     n3.start();
-    await prints(n3, `n3 supports feature level 3, the cluster is at ${FEATURE_LEVEL}: upgrade it`);
+    await prints(
+      n3,
+      `n3 supports feature level ${RELEASES.at(-1)!.featureLevel}, the cluster is at ${FEATURE_LEVEL}: upgrade it`,
+    );
     await n3.stop('SIGTERM');
     n3.main = BIN;
     await started(n3);
     expect((await etcdAt(n3).call(MAINTENANCE.status)).header!.revision).toBeGreaterThan(1);
     expect(await (await redisAt(n3)).call('GET', 'job')).toBe('me');
   });
-
-  it.skipIf(previous.main === undefined)(
-    'keeps an older member that elected its leader',
-    async () => {
-      const [n1, n2, n3] = await initialMembers();
-      n2.main = previous.main!;
-      // The older member must not win: it would not raise the level early in any case.
-      (n2.args as string[]).push('--election-timeout', '50s');
-      await Promise.all([started(n1), started(n2)]);
-      expect(await (await redisAt(n1)).call('SET', 'key', 'kept')).toBe('OK');
-      await started(n3);
-      await until(async () => (await levelOf(n2)) === 3, 60_000);
-      expect(await (await redisAt(n2)).call('GET', 'key')).toBe('kept');
-    },
-  );
 });
 
 it('a member that starts late applies the data and the users before it answers', async () => {

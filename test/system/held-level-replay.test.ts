@@ -95,7 +95,6 @@ it.runIf(isHoldable)(
         const all = withUpgrade(withTenants(withConsul(withBridge(drawn))));
         settings = {
           ...all,
-          oldLevel: HELD,
           scriptClients: 1,
           faultsMs: isLong ? drawn.faultsMs : 4000,
         };

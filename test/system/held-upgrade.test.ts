@@ -188,21 +188,3 @@ describe.skipIf(OLD === undefined || HELD === FEATURE_LEVEL)('a held upgrade', (
     expect(await contentsAt(first)).toEqual(contents);
   });
 });
-
-it('a held level refuses the features of a later one until it is finalized', async () => {
-  const cluster = await Cluster.start(1, ['--max-feature-level=3']);
-  onTestFinished(() => cluster.stop());
-  await until(async () => (await levelAt(cluster.members[0])) === 3, 60_000);
-  const { ask, lockstep } = operatorAt(cluster.members[0]);
-  const refusal = 'needs feature level 4, but --max-feature-level holds the cluster at 3';
-  const { stderr } = await lockstep('tenant', 'add', 'shop');
-  expect(stderr).toMatch(new RegExp(`${refusal}.*lockstep upgrade finalize`, 's'));
-  expect(await ask('/api/bridges', { action: 'add', name: 'bridged' })).toMatchObject({
-    status: 200,
-  });
-  const allow = { action: 'allow', name: 'bridged', literal: true };
-  expect((await ask('/api/bridges', allow)).error).toContain(refusal);
-  expect((await ask('/api/auth', { action: 'enable' })).error).toContain(refusal);
-  expect(await ask('/api/upgrade/finalize', {})).toMatchObject({ changed: true });
-  expect((await lockstep('tenant', 'add', 'shop')).code).toBe(0);
-});

@@ -5,14 +5,12 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
 import { KV } from '../../packages/adapter-etcd/src/wire/api.ts';
-import { appendSafely, command, redisCall } from '../support/backup.ts';
-import { Cluster, MAIN, type Member } from '../support/cluster.ts';
+import { appendSafely, command } from '../support/backup.ts';
+import { Cluster, type Member } from '../support/cluster.ts';
 import { Etcd } from '../support/etcd.ts';
-import { previousBuild, RELEASES } from '../support/previous-build.ts';
 import { encodeBatch, expectBatch, inMulti, sendBatch } from '../support/redis-batch.ts';
 import { restoring } from '../support/restore.ts';
 import { isLong } from '../support/rounds.ts';
-import { until } from '../support/until.ts';
 import { body, Op, ZooKeeper } from '../support/zookeeper.ts';
 
 const MIB = 1024 * 1024;
@@ -88,43 +86,6 @@ it.runIf(isLong)(
       await expectData(restored.members[0]!);
       await restored.stop();
     }
-  },
-);
-
-it.runIf(isLong)(
-  'they are refused until no member runs 0.8.0',
-  { timeout: TIMEOUT_MS },
-  async () => {
-    const cluster = await start(2, PATIENT, {
-      main: previousBuild(RELEASES.find(({ version }) => version === '0.8.0')).main!,
-    });
-    const [first, second] = cluster.members as [Member, Member];
-    async function upgrade(member: Member): Promise<void> {
-      await member.stop('SIGTERM');
-      member.main = MAIN;
-      member.start();
-      await cluster.allHealthy();
-    }
-    const set = ['SET', 'k', TEXT.slice(0, 3 * MIB)];
-    const add = ['SADD', 's', ...KEYS.slice(0, 20_000)];
-    const batch = encodeBatch([set, add, ['DEL', ...KEYS], ...inMulti([set, set])]);
-    await upgrade(first);
-    const replies = await sendBatch(first.ports.redis, batch);
-    expect(replies).toMatch(/^\+OK.*budget.*25000 arguments.*EXECABORT/s);
-    expect(await sendBatch(second.ports.redis, batch)).toBe(replies);
-    expect(new Set(await cluster.stateHashes()).size).toBe(1);
-
-    await upgrade(second);
-    await until(
-      () =>
-        redisCall(first, ...add).then(
-          () => true,
-          () => false,
-        ),
-      120_000,
-    );
-    await expectBatch(first.ports.redis, batch, '*2\r\n+OK');
-    expect(new Set(await cluster.stateHashes()).size).toBe(1);
   },
 );
 

@@ -2,19 +2,24 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
-import { Member } from '../support/cluster.ts';
+import { MAIN, Member } from '../support/cluster.ts';
 import { freePorts } from '../support/ports.ts';
-import { previousBuild, RELEASES } from '../support/previous-build.ts';
 
 const RESOLVER = new URL('../support/cluster-dns.js', import.meta.url);
 const PATIENT = { timeout: 60_000, interval: 100 };
-const old = previousBuild(RELEASES.find(({ version }) => version === '0.6.0'));
+/** Starts a member that passes no addresses on, because it sees no peer ask for them. */
+const WITHOUT_LOCATIONS = `import { IncomingMessage } from 'node:http';
+const { _addHeaderLine: add } = IncomingMessage.prototype;
+IncomingMessage.prototype._addHeaderLine = function (name, ...rest) {
+  if (name !== 'lockstep-locations') add.call(this, name, ...rest);
+};
+await import(${JSON.stringify(MAIN)});`;
 
 const readiness = ({ ports }: Member, query = ''): Promise<string> =>
   fetch(`http://127.0.0.1:${ports.admin}/readyz${query}`).then((answer) => answer.text(), String);
 const READY = /"ready": ?true/;
 
-it.runIf(old.main)('members without DNS entries are ready only once they have met', async () => {
+it('members without DNS entries are ready only once they have met', async () => {
   const directory = mkdtempSync(join(tmpdir(), 'lockstep-moved-'));
   const env = { NODE_OPTIONS: `--import=${RESOLVER}`, CLUSTER_DNS: join(directory, 'dns.json') };
   writeFileSync(env.CLUSTER_DNS, JSON.stringify({ 'n0.svc': '127.0.0.1' }));
@@ -43,8 +48,9 @@ it.runIf(old.main)('members without DNS entries are ready only once they have me
   const becomes = (member: Member, answer: RegExp, query = '') =>
     expect.poll(() => readiness(member, query), PATIENT).toMatch(answer);
 
-  // 0.6.0 passes no addresses on. It has to lead, because only it reaches both others.
-  third.main = old.main!;
+  // This member has to lead, because only it reaches both others.
+  third.main = join(directory, 'main.mjs');
+  writeFileSync(third.main, WITHOUT_LOCATIONS);
   third.start();
   one.start();
   await becomes(one, READY);

@@ -62,13 +62,13 @@ describe.runIf(previous.main !== undefined)('members whose CA also signs clients
     authority.remove();
   });
 
-  it('keep their certificates through a rolling upgrade', async () => {
+  it('keep their certificates through an upgrade', async () => {
     for (const member of cluster.members) {
       await member.stop('SIGTERM');
       member.main = MAIN;
-      member.start();
-      await cluster.allHealthy();
     }
+    for (const member of cluster.members) member.start();
+    await cluster.allHealthy();
     const report = await lockstep(MAIN, 'doctor', ...adminOf(cluster.members[0]!));
     expect(report).toMatch(/outgoing.pem .* name the host 127.0.0.1, so --peer-cert-file is/);
     expect(report).not.toContain('certificate-refused');

@@ -1,6 +1,7 @@
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { FEATURE_LEVEL_FLOOR } from '@lockstep/model';
 import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
 import { lockstep, lockstepJson } from '../../apps/lockstep/test/run-command.ts';
 import { WrittenArchive } from '../../apps/lockstep/test/written-archive.ts';
@@ -16,13 +17,18 @@ const [archive, key] = [join(directory, 'archive'), join(directory, 'key')];
 const { publicKey } = await lockstepJson('backup', 'keygen', key);
 const consulPort = await freePort();
 const CONSUL = `--listen-consul=127.0.0.1:${consulPort}`;
+/** Selects the contents. */
 const LEVEL = 3;
 
 let cluster: Cluster;
 let admin: string;
 beforeAll(async () => {
   const backup = ['--backup-to', archive, '--backup-encrypt-to', publicKey];
-  cluster = await Cluster.start(1, [CONSUL, `--max-feature-level=${LEVEL}`, ...backup]);
+  cluster = await Cluster.start(1, [
+    CONSUL,
+    `--max-feature-level=${FEATURE_LEVEL_FLOOR}`,
+    ...backup,
+  ]);
   admin = `--admin=127.0.0.1:${cluster.members[0].ports.admin}`;
 });
 afterAll(async () => {

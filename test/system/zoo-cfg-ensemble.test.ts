@@ -168,12 +168,12 @@ describe.runIf(previous !== undefined)('an ensemble that release 0.2.0 formed', 
     for (const id of [0, 1, 2]) zoo.configure(id, [...SETTINGS, ...lines]);
     for (const id of [0, 1]) zoo.server(id).main = previous!;
     await zoo.start(0, 1);
-    await zoo.start(2);
     for (const id of [0, 1]) {
       await zoo.server(id).stop();
       zoo.server(id).main = MAIN;
-      await zoo.start(id);
     }
+    await zoo.start(0, 1);
+    await zoo.start(2);
     expect(await config(zoo.server(0))).toEqual([...lines.slice(0, 2), zoo.line(2)]);
     await until(() => /n2 is configured as an observer/.test(zoo.server(0).output), 60_000);
     const joining = `${lines[2]};127.0.0.1:${zoo.server(2).ports.zookeeper}`;

@@ -21,15 +21,6 @@ export function versionAfter(release: string, changes: readonly string[]): strin
   return `${major}.${minor}.${patch + 1}-dev`;
 }
 
-/**
- * The release that a member runs. Release 0.2.0 reports itself as 0.1.0, at feature level 2.
- * Releases 0.3.0 to 0.5.0 report the release before them, followed by `+dev`.
- * Releases 0.6.0 to 0.10.0 add `-dev` to their own number.
- */
-export function releaseOf(member: { version: string; featureLevel: number }): string {
-  if (/^0\.([6-9]|10)\.0-dev$/.test(member.version)) return member.version.replace('-dev', '');
-  if (member.version === '0.4.0+dev') return '0.5.0';
-  if (member.version === '0.3.0+dev') return '0.4.0';
-  if (member.version === '0.2.0+dev') return '0.3.0';
-  return member.version === '0.1.0' && member.featureLevel === 2 ? '0.2.0' : member.version;
-}
+/** The release that a member runs. The previous release adds `-dev` to its own number. */
+export const releaseOf = ({ version }: { version: string }): string =>
+  version === '0.10.0-dev' ? '0.10.0' : version;

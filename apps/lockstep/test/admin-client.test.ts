@@ -22,7 +22,7 @@ afterAll(() => {
 const reply = (response: ServerResponse, body: object, status = 200) =>
   response.writeHead(status).end(JSON.stringify(body));
 
-/** Other routes answer as release 0.2.0 does. */
+/** Other routes answer as a member that lacks them does. */
 async function member(routes: Record<string, object | RequestListener>) {
   const server = createServer((request, response) => {
     const path = request.url!.split('?')[0]!;
@@ -101,12 +101,9 @@ describe('the admin token', () => {
   });
 });
 
-describe('a member of release 0.2.0', () => {
-  it('lists its locks, and is named as the reason why new commands fail', async () => {
-    const admin = await member({
-      '/locks': { locks: [{ ...lock, protocol: undefined, door: 'etcd' }] },
-    });
-    expect((await lockstep('locks', '--admin', admin)).out).toMatch(/job .* etcd/);
+describe('a member that lacks a route', () => {
+  it('is named as the reason why its command fails', async () => {
+    const admin = await member({});
     for (const words of ['unlock a --force', 'inspect a', 'leases', 'get a', 'put a b', 'del a']) {
       await expect(lockstep(...words.split(' '), '--admin', admin)).rejects.toThrow('too old');
     }
@@ -134,9 +131,6 @@ describe('doctor sees what no member can', () => {
   it.each([
     [[], 0, () => healthy('n2', { appliedIndex: 6, stateHash: 'bb' })],
     [['different-state'], 1, () => healthy('n2', { stateHash: 'bb' })],
-    // Release 0.2.0, which reports 0.1.0, may give the hash of a half-applied entry.
-    [['mixed-versions'], 4, () => healthy('n2', { version: '0.1.0', stateHash: 'bb' })],
-    [[], 0, () => healthy('n2', { version: '0.2.0+dev', featureLevel: 2 })],
     [[], 0, () => healthy('n2', { health: 'checkpoint is being replaced', stateHash: 'bb' })],
     [['different-clusters'], 1, () => healthy('n2', { clusterId: 'c2', stateHash: 'bb' })],
     [['mixed-versions'], 4, () => healthy('n2', { version: '0.4.0' })],
@@ -152,11 +146,10 @@ describe('doctor sees what no member can', () => {
   });
 
   it('mentions Node.js 20 without changing its exit code', async () => {
-    // Release 0.4.0 reports 0.3.0+dev, and no Node.js version.
     const admin = await Promise.all([
       healthy('n1', { version: '0.4.0', nodeVersion: '20.19.0' }),
       healthy('n2', { version: '0.4.0', nodeVersion: '24.1.0' }),
-      healthy('n3', { version: '0.3.0+dev' }),
+      healthy('n3', { version: '0.4.0' }),
     ]);
     const { out, code } = await lockstep('doctor', '--admin', admin.join());
     expect(out).toMatch(/^note +n1 runs on Node.js 20.19.0.*\n\nChecked .*no problems found.\n$/);

@@ -91,7 +91,7 @@ describe.each(PROTOCOLS)('in %s', (protocol) => {
         ifRevision: text === 'bad' ? state.revision : 0,
       };
       const writes = Array.from({ length: 1200 }, (_, at) => ({ ...write, key: `/k${at}` }));
-      await apply(store!.settings!.encode(writes, FEATURE_LEVEL));
+      await apply(store!.settings!.encode(writes));
     }
     expect(await follow(await run('changes /'))).toContain('Rolled back 1200 keys');
     expect(await read('/k1199')).toBe('good');

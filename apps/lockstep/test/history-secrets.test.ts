@@ -72,29 +72,3 @@ it('keeps the owner of a bridged lock, and under a named prefix', async () => {
   await expect.poll(() => logged.join()).toContain('A key that may be a lock');
   expect(logged.join()).toContain('größe:1');
 });
-
-it('stores what 0.6.0 does at level 6, and has one hold across the upgrade', async () => {
-  const { say, raise, stored, holders, files, get } = await open(6);
-  await say(TAKE);
-  expect(await stored()).toContain('SECRET');
-  expect(await files.list()).toHaveLength(1);
-  await raise(7);
-  expect(await holders()).toEqual(['SECRET']);
-  await say('DEL reset:1');
-  for (const query of ['', 'lost=1'])
-    expect((await get(`history?${query}`)).holds).toMatchObject([
-      { client: {}, end: { kind: 'forced' } },
-    ]);
-});
-
-it('writes no more for a lock cycle than at level 6', async () => {
-  const owner = 'o'.repeat(32);
-  const sizes: number[] = [];
-  for (const level of [6, 7]) {
-    const { say, stored } = await open(level);
-    const { length } = await stored();
-    for (let i = 0; i < 10; i++) await say(`SET n ${owner} NX PX 900; DELIFEQ n ${owner}`);
-    sizes.push((await stored()).length - length);
-  }
-  expect(sizes[1]).toBeLessThanOrEqual(sizes[0]!);
-});

@@ -10,8 +10,9 @@ import { operatedMember } from './operated-member.ts';
 const brief = ({ holds }: { holds: Hold[] }): string =>
   holds.map(({ holder, end }) => `${holder} ${end?.kind ?? 'held'}`).join(', ');
 
-async function open(level = 5) {
-  const member = await operatedMember([], {}, level);
+async function open() {
+  const member = await operatedMember([], {}, 7);
+  await member.run('option', 'redis-lock-prefixes', 'n');
   const say = (line: string) => member.redis(...line.split(' '));
   const history = async (line: string) => brief(await member.json('history', ...line.split(' ')));
   const now = (): string => `@${member.clock.wallMs() / 1000}`;
@@ -162,7 +163,7 @@ it('ends a hold when a bridge takes it over or gives it back', async () => {
 });
 
 it.each([1, 2, 3])('pages through the same holds as a plain filter: seed %i', async (seed) => {
-  const { say, pass, bury, clock, get } = await open(seed === 1 ? 6 : 7);
+  const { say, pass, bury, clock, get } = await open();
   let state = seed;
   const pick = (count: number): number => {
     state = (state * 48271) % 2147483647;
@@ -342,7 +343,10 @@ it('reports a damaged file in `inspect` and `doctor`', async () => {
   await bury();
   await journal.flush();
   expect((await run('inspect', 'n')).err).toBe('');
-  await files.writeWhole((await files.list())[0]!, Buffer.alloc(99));
+  await files.writeWhole(
+    (await files.list()).find((name) => name.endsWith('.seg'))!,
+    Buffer.alloc(99),
+  );
   expect((await run('inspect', 'n')).err).toMatch(/incomplete.*missing or damaged/);
   pass(1000);
   expect((await run('doctor')).out).toMatch(/history of n1 has .*\.seg\. \[history-damage]/);
@@ -390,12 +394,12 @@ it("prints only the events around a named lock's losses", async () => {
   expect((await run('history')).out).toContain('unrelated');
 });
 
-it.each([5, 7])('records a clean `withLocks` as released at level %i', async (level) => {
-  const { ports, get, etcd } = await open(level);
+it('records a clean `withLocks` as released', async () => {
+  const { ports, get, etcd } = await open();
   const client = await connectClient({ endpoints: `127.0.0.1:${ports.etcd}` });
   await client.withLocks(['a', 'b'], () => {});
   await client.close();
-  // The client of 0.6.0 revokes the lease. A lease that also has other keys is a session.
+  // A client may revoke the lease. A lease that also has other keys is a session.
   for (const hasData of [false, true]) {
     const lease = await etcd.grant(60);
     for (const name of 'cd') await etcd.put(`${name}/${lease.toString(16)}`, '', undefined, lease);
@@ -408,7 +412,7 @@ it.each([5, 7])('records a clean `withLocks` as released at level %i', async (le
 });
 
 it.each(['', '--lost ', '--holder 127.0.0.1 '])('pages by time: %s', async (flag) => {
-  const { say, pass, bury, json } = await open(7);
+  const { say, pass, bury, json } = await open();
   const page = (more = '') => json(...`history n:* ${flag}--limit 2${more}`.split(' '));
   await say('LOCK ACQUIRE n:1 long PX 1000');
   await say('LOCK ACQUIRE n:2 longer PX 9000');
@@ -427,18 +431,8 @@ it.each(['', '--lost ', '--holder 127.0.0.1 '])('pages by time: %s', async (flag
   expect(brief(await page(` --before ${second.next}`))).toBe('longer expired');
 });
 
-it('continues from a cursor of 0.6.0', async () => {
-  const { say, get, raise } = await open(6);
-  for (const who of 'abc') await say(`LOCK ACQUIRE ${who} ${who} PX 9000`);
-  await say('LOCK RELEASE a a');
-  const { next } = await get('history?limit=1');
-  expect(next).toMatch(/^\d+-\d+-\d+$/);
-  await raise(7);
-  expect(brief(await get(`history?before=${next}`))).toBe('a released, b held');
-});
-
 it('names past holders in `inspect`', async () => {
-  const { ports, run } = await open(7);
+  const { ports, run } = await open();
   const client = await connectClient({ endpoints: `127.0.0.1:${ports.etcd}` });
   await client.withLock('n', () => {});
   await client.close();

@@ -26,16 +26,14 @@ describe('memory sizing', () => {
     expect(largerHeapBytes(facts(512, 240))).toBeUndefined();
   });
 
-  it.each([2048, 4096, 32_768])('gives data a third of %i MiB, from level 4 on', (total) => {
+  it.each([2048, 4096, 32_768])('gives data a third of %i MiB', (total) => {
     const heapBytes = largerHeapBytes(facts(total, Math.min(total / 2, 4096)))!;
     const flag = (mebibytes: number) => `--max-old-space-size=${Math.floor(mebibytes)}`;
     const isExplicit = isOperatorsHeap(flag(heapBytes / MIB), total * MIB);
     expect(isOperatorsHeap(flag(total / 2), total * MIB)).toBe(true);
     const launched = facts(total, heapBytes / MIB, isExplicit);
-    expect(dataLimitBytes(launched, 4)).toBeGreaterThan((total * MIB) / 3);
-    expect(2 * dataLimitBytes(launched, 4)).toBeLessThan(0.8 * heapBytes);
-    // What 0.3.0 allows, with half of the memory as its heap.
-    expect(dataLimitBytes(launched, 3)).toBe(Math.floor((total / 2 - 40) * 0.4) * MIB);
+    expect(dataLimitBytes(launched)).toBeGreaterThan((total * MIB) / 3);
+    expect(2 * dataLimitBytes(launched)).toBeLessThan(0.8 * heapBytes);
   });
 
   it.each([
@@ -44,7 +42,7 @@ describe('memory sizing', () => {
     ['an explicit heap beyond the container', facts(1024, 4096, true), 291],
     ['a heap with no room at all', facts(1024, 32, true), 2],
   ])('limits data for %s', (_, given, mebibytes) => {
-    for (const level of [3, 4]) expect(dataLimitBytes(given, level)).toBe(mebibytes * MIB);
+    expect(dataLimitBytes(given)).toBe(mebibytes * MIB);
   });
 
   it('reads the last heap option in any spelling', () => {

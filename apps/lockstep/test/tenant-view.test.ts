@@ -308,12 +308,6 @@ describe("a tenant's put, del and unlock", () => {
   const prefixesOf = (name: string, isReadOnly: boolean) =>
     PROTOCOLS.map((space) => ({ space, prefix: keyIn(space, name).slice(0, -3), isReadOnly }));
 
-  it('need feature level 5', async () => {
-    const { typed } = await writing(4);
-    for (const line of ['put pay/a b', 'unlock pay/lock --force'])
-      expect(await typed(line)).toContain('level 5');
-  });
-
   it('change its own keys and locks, and push no record out of the audit log', async () => {
     const { typed, held, read, cluster } = await writing();
     for (const protocol of PROTOCOLS) {

@@ -11,7 +11,7 @@ replicas: 3
 # If false, the first install forms no cluster, and the members wait for a restore.
 bootstrap: true
 
-# Further flags of `lockstep serve`, such as `max-feature-level: 6`.
+# Further flags of `lockstep serve`, such as `max-feature-level: 10`.
 settings: {}
 
 # Listen on 0.0.0.0 instead of [::].

@@ -44,8 +44,7 @@ describe('a bad request', () => {
       ['PUT txn', Array(129).fill(txn({})[0]), 413, '(129 > 128)'],
       ['PUT txn', ' '.repeat(VALUE_BYTES_MAX + 1), 413, 'is too large'],
       ['PUT txn', [{ Node: { Verb: 'set' } }], 501, 'not supported'],
-      ['PUT agent/service/register', {}, 501, 'not supported'],
-      ['GET health/service/web', '', 501, 'not supported'],
+      ['PUT agent/service/register', {}, 400, 'Missing service name'],
       ['GET snapshot', '', 501, 'lockstep snapshot'],
     ];
     for (const [line, body, status, cause] of mistakes) {

@@ -73,21 +73,6 @@ describe('kv', () => {
     for (const key of ['a', 'b']) expect(await text(`DELETE kv/${key}`)).toBe('true');
     expect(await text('PUT kv/c', 'v')).toBe('true');
   });
-
-  it('is refused below feature level 3, which status requests are not', async () => {
-    const { ask, clock, json } = await openPort({}, 2);
-    const ticking = setInterval(() => clock.advance(100), 1);
-    const answers = await Promise.all([
-      ask('PUT kv/a'),
-      ask('GET kv/a'),
-      ask('PUT session/create'),
-    ]);
-    clearInterval(ticking);
-    for (const { status, text } of answers) {
-      expect([status, text]).toEqual([500, expect.stringMatching(/level 3.*upgrade every member/)]);
-    }
-    expect(await json('GET status/leader')).toBe('127.0.0.1:2380');
-  });
 });
 
 describe('txn', () => {

@@ -120,31 +120,6 @@ describe('a late request', () => {
     expect(await text('GET kv/a?raw')).toBe('new');
   });
 
-  it('fails if it is overtaken three times', async () => {
-    const { ask, replica, clock } = await openPort();
-    const submit = replica.submit.bind(replica);
-    let tries = 0n;
-    const overtake = (command, waiter) => {
-      clock.advance(1500);
-      submit(
-        encodeTxn({
-          seen: NEVER_OUTDATED,
-          operations: [operation('set', 'a', { flags: ++tries })],
-        }),
-      );
-      submit(command, waiter);
-    };
-    replica.submit = (command, waiter) => {
-      setImmediate(overtake, command, waiter);
-      return 0;
-    };
-    expect(await ask('PUT kv/a')).toMatchObject({
-      status: 500,
-      text: expect.stringContaining('not applied'),
-    });
-    expect(tries).toBe(3n);
-  });
-
   const acquire = (key: string, session: string) =>
     encodeTxn({ seen: NEVER_OUTDATED, operations: [operation('lock', key, { session })] });
 

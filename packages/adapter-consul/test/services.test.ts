@@ -315,19 +315,6 @@ it('refuses stored bytes and commands that it does not understand', () => {
   }
 });
 
-it('names the feature level below it, and stores nothing new', async () => {
-  const { ask, session, json, replica } = await openPort({}, 3);
-  for (const { path, methods } of SERVICE_ROUTES) {
-    const answer = await ask(`${Object.keys(methods)[0]} ${path.slice(4).replace(/\/$/, '/web')}`);
-    expect(answer).toMatchObject({ status: 501, text: expect.stringContaining('level 4') });
-  }
-  const { status, text } = await ask('PUT session/create', { Checks: ['disk'] });
-  expect(`${status} ${text}`).toMatch(/^500 Missing check 'disk' registration.*level 4/);
-  expect(replica.state.revision).toBeLessThanOrEqual(1);
-  const id = await session({ ServiceChecks: [] });
-  expect(await json(`GET session/info/${id}`)).toMatchObject([{ ServiceChecks: null }]);
-});
-
 it('takes reports and removals in a full store, but no new service', async () => {
   const { ask, replica, pass, statusOf } = await withService();
   await ask('PUT kv/large', 'x'.repeat(100_000));

@@ -216,8 +216,7 @@ describe('compaction', () => {
   const future = '11 etcdserver: mvcc: required revision is a future revision';
 
   it('accepts revision 1 of a fresh store, and refuses what is compacted or to come', async () => {
-    // At feature level 1, as in the first release.
-    expect(await compact(0)).toBe(compacted);
+    expect(await compact(0)).toBe('no error');
     expect(await compact(-3)).toBe(compacted);
     expect(await compact(1)).toBe('no error');
     expect(await compact(1)).toBe(compacted);

@@ -19,8 +19,7 @@ const put = (key: string) =>
 
 async function opened() {
   const stream = server.stream(PIPELINE);
-  // Below level 7 it offers no shared leases.
-  expect(await stream.next()).toEqual({ id: 0 });
+  expect(await stream.next()).toEqual({ id: 0, keysPerLease: 1024 });
   return stream;
 }
 
@@ -29,7 +28,7 @@ it('answers more transactions than it runs at a time, and then ends after a half
   for (let id = 1; id <= 300; id++) stream.send({ id, txn: put('k') });
   stream.raw.end();
   for (let id = 1; id <= 300; id++)
-    expect(await stream.next()).toEqual({ id, txn: expect.anything() });
+    expect(await stream.next()).toEqual({ id, txn: expect.anything(), keysPerLease: 1024 });
   expect(await stream.ended).toMatch(/^0 /);
 });
 
@@ -64,6 +63,7 @@ it('refuses an invalid transaction alone, and ends at an oversized one', async (
     id: 2,
     code: 3,
     message: 'etcdserver: key is not provided',
+    keysPerLease: 1024,
   });
   stream.send({ id: 3, txn: put('k'.repeat(17_000)) });
   expect(await stream.ended).toMatch(/^8 /);

@@ -31,7 +31,6 @@ it('refuses a count that it cannot store exactly, and restores the highest', asy
 
 it('applies level 6 as 0.6.0 does, and loads the count that this stores', async () => {
   const { server, client, copy } = await streamAt(6);
-  expect(await client.call(...SET_COUNT, MAX)).toContain('at most 4503599627370495');
   expect(await client.call(...IN_SCRIPT, ...SET_COUNT, '9223372036854775807')).toBe('+OK\r\n');
   expect(await copy()).toContain('Bad data format');
   for (const id of ['2-1', '3-1']) await client.call('XADD', 's', id, 'a', 'b');

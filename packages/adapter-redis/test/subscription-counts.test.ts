@@ -1,4 +1,3 @@
-import { encodeRaiseFeatureLevel } from '@lockstep/state-machine';
 import { afterEach, expect, it } from 'vitest';
 import { PubSub } from '../src/local/pubsub.ts';
 import {
@@ -24,24 +23,6 @@ afterEach(() => {
 
 const announced = (name: string) =>
   subscriptionsOf(server.replica.state).get(1)?.counts.channel.get(name);
-
-it('below feature level 3 counts go by gossip, and are announced when the level rises', async () => {
-  server = await openServer({}, undefined, 2, 3);
-  const { clock, replica } = server;
-  const [client, other] = [await connect(), await connect()];
-  await client.call('SUBSCRIBE', 'ch');
-  clock.advance(100);
-  replica.receiveGossip(2, 'redis', replica.gossiped.get('redis')!);
-  replica.receiveGossip(3, 'redis', Buffer.from([0xff]));
-  expect(await other.call('PUBLISH', 'ch', 'x')).toBe(':2\r\n');
-  expect(await other.call('PUBSUB', 'NUMSUB', 'ch')).toBe('*2\r\n$2\r\nch\r\n:2\r\n');
-  expect(announced('ch')).toBeUndefined();
-  replica.submit(encodeRaiseFeatureLevel(3));
-  await other.call('SET', 'k', 'v');
-  clock.advance(100);
-  await expect.poll(() => announced('ch')).toBe(1);
-  expect(await other.call('PUBLISH', 'ch', 'x')).toBe(':2\r\n');
-});
 
 it('a pipeline of subscriptions shares commits, takes no revision, and is confirmed in order', async () => {
   server = await openServer();

@@ -1,6 +1,6 @@
 import { BinaryWriter, runWhole } from '@lockstep/model';
 import { submitted } from '@lockstep/replica';
-import { encodeBind, encodeForcedRelease, encodeRaiseFeatureLevel } from '@lockstep/state-machine';
+import { encodeBind, encodeForcedRelease } from '@lockstep/state-machine';
 import { recount, restoreCommands, savedTenants, tenantsOf, usageOf } from '@lockstep/tenants';
 import {
   type AddedTenant,
@@ -311,7 +311,6 @@ describe('giving a database', () => {
     await removeTenant(server.replica, 'ads');
     const rows = savedTenants(server.replica.state, []).map(([, row]) => row);
     await reopenAtLevel4();
-    await expect(owner('pay', 3)).rejects.toThrow('level 5');
     for (const command of restoreCommands(rows)) await submitted(server.replica, command);
     expect(server.replica.state.featureLevel).toBe(5);
     expect(await say(await logIn(tenants.pay), 'SET k v')).toBe('+OK');
@@ -348,10 +347,13 @@ describe('a tenant with prefixes', () => {
     expect(await say(shop, 'PSUBSCRIBE shop-channel*')).toMatch(/^-NOPERM/);
   });
 
-  it('from level 4 makes room for NAME-channels by a narrower prefix', async () => {
-    await reopenAtLevel4();
+  it('with a wide prefix makes room for NAME-channels by a narrower prefix', async () => {
     await addTenant(server.replica, 'sales');
-    await submitted(server.replica, encodeRaiseFeatureLevel(5));
+    await changeTenant(server.replica, {
+      name: 'sales',
+      removePrefixes: redisPrefix('sales-channel:'),
+      addPrefixes: redisPrefix('sales-channel'),
+    });
     await expect(addTenant(server.replica, 'sales-channels')).rejects.toThrow('overlaps');
     await changeTenant(server.replica, {
       name: 'sales',

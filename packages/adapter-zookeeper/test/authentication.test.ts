@@ -69,14 +69,12 @@ describe('SASL DIGEST-MD5', () => {
 });
 
 describe('the SASL user super', () => {
-  const identitiesAt = (level: number) => identitiesOfSasl('super', {}, level);
-
-  test('matches every sasl entry from feature level 4 on, and no other entry', () => {
-    const reads = (level: number, scheme: string) =>
+  test('matches every sasl entry, and no other entry', () => {
+    const reads = (scheme: string) =>
       permits([row(1, scheme, 'bob')], 1, {
-        identities: decodeIdentities(encodeIdentities(identitiesAt(level))),
+        identities: decodeIdentities(encodeIdentities(identitiesOfSasl('super', {}))),
       });
-    expect([reads(3, 'sasl'), reads(4, 'sasl'), reads(4, 'digest')]).toEqual([false, true, false]);
+    expect([reads('sasl'), reads('digest')]).toEqual([true, false]);
   });
 });
 

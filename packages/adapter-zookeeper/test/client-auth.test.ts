@@ -46,20 +46,3 @@ test.each([
   await server.close();
   expect(identities).toEqual(seen);
 });
-
-test('a held level 3 spells a subject as 0.3.0 does, so that new ACLs match after a rollback', async () => {
-  const { cert: certFile, key: keyFile } = await trusted.issueLocal('server');
-  const credentials = new Credentials({ certFile, keyFile, trustedCaFile: trusted.ca, log() {} });
-  const options = { address: undefined, secure: { address: '127.0.0.1:0', credentials } };
-  const files = await trusted.issue('a=b');
-  const spellings: string[] = [];
-  for (const heldLevel of [undefined, 3]) {
-    const server = await openServer({ ...options, clientAuth: 'need' }, heldLevel);
-    await expect
-      .poll(() => server.replica.state.appliedIndex, { timeout: 30_000 })
-      .toBeGreaterThan(0);
-    spellings.push(await identityOf(server.address, files));
-    await server.close();
-  }
-  expect(spellings).toEqual(['CN=a\\=b', 'CN=a=b']);
-});

@@ -192,12 +192,6 @@ describe('a live import', () => {
     expect(to.replica.state.revision).toBe(revision);
   });
 
-  it('waits for every member to be upgraded', async () => {
-    const old = await openServer();
-    await expect(copy({}, new ReplicaImportTarget(old.replica))).rejects.toThrow('feature level 3');
-    await old.close();
-  });
-
   it('says that another kind of server is no ZooKeeper', async () => {
     const server = createServer((socket) => socket.resume().end('HTTP/1.1 400 Bad Request\r\n'));
     await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));

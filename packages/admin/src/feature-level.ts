@@ -1,22 +1,11 @@
-// The held feature level: its alarm, the refusal of newer features, and the route that ends it.
+// The held feature level: its alarm, and the route that ends it.
 import type { FinalizeResult, LevelObstacle, Replica } from '@lockstep/replica';
-import { levelError, levelHold, type StateView } from '@lockstep/state-machine';
+import { levelHold, type StateView } from '@lockstep/state-machine';
 import type { Alarm, FinalizeReply } from './api.ts';
 import { reasonOf } from './audit.ts';
 import { type ApiCall, ApiError, type ApiRoute } from './route.ts';
 
 const FINALIZE = 'lockstep upgrade finalize';
-
-/** Throws unless the cluster is at that level. */
-export function requireLevel(state: StateView, wanted: number): void {
-  if (state.featureLevel >= wanted) return;
-  const { message, hint } = levelError(state, wanted);
-  throw new ApiError(409, message, hint);
-}
-
-/** Completes a sentence about something that happens at the next level. */
-export const onceLevelRises = (state: StateView): string =>
-  levelHold(state) === undefined ? 'once all members are upgraded' : `after \`${FINALIZE}\``;
 
 export function heldLevelAlarms(state: StateView): Alarm[] {
   const hold = levelHold(state);

@@ -3,7 +3,7 @@ import type { Alarm } from './api.ts';
 import type { AccessReport } from './bridges/bridge-monitor.ts';
 import type { TrafficSample, TrafficSamples } from './traffic.ts';
 
-/** The name under which reports are gossiped. Releases up to 0.2.0 ignore it. */
+/** The name under which reports are gossiped. */
 export const REPORT_GOSSIP = 'monitor';
 
 /** What each member sends to the others once a second, as JSON. Readers ignore unknown fields. */
@@ -16,9 +16,9 @@ export interface MemberReport {
   /** The alarms that only this member can detect. */
   readonly alarms: readonly Alarm[];
   readonly traffic: TrafficSamples;
-  /** Releases up to 0.3.0 leave it out. */
+  /** The authentication that its ports require. */
   readonly access?: AccessReport | undefined;
-  /** The part of the last seconds for which its event loop was busy. Also new after 0.3.0. */
+  /** The part of the last seconds for which its event loop was busy. */
   readonly busyShare?: number;
 }
 

@@ -6,7 +6,7 @@ export interface MemberStatus extends ReplicaStatus {
   readonly id: number;
   readonly name: string;
   readonly version: string;
-  /** The version of Node.js. Releases up to 0.4.0 leave it out. */
+  /** The version of Node.js. */
   readonly nodeVersion?: string;
   readonly clusterId: string;
   readonly stateHash: string;

@@ -4,6 +4,7 @@
  * Until then nothing newer is written, so a member can still roll back to older software.
  * A member can hold the level: it then rises only when an operator finalizes the upgrade.
  * A new cluster does not wait for members that have not started: its first entry sets the level.
+ * Nor does a cluster below FEATURE_LEVEL_FLOOR: it serves only once its leader has raised it there.
  *
  * This table has each feature's level, and what it changed. The rows of a released level are
  * frozen. docs/internals/formats.md describes what they store.
@@ -25,8 +26,8 @@ export const FEATURES = {
   redisAcl: [2, 'The `ACL` commands.'],
   redisCollections: [2, 'The commands for collections.'],
   redisFunctions: [2, '`FUNCTION` and `FCALL`.'],
-  redisCommands: [2, 'The other commands that 0.1.0 lacks, such as `LCS` and `LOCK WATCH`.'],
-  redisOptions: [2, 'The options and `CONFIG` directives that 0.1.0 lacks.'],
+  redisCommands: [2, 'The other commands that level 1 lacks, such as `LCS` and `LOCK WATCH`.'],
+  redisOptions: [2, 'The options and `CONFIG` directives that level 1 lacks.'],
   redisComparisons: [2, '`IFEQ` on expiry, `IFDEQ`, `IFDNE`, and specific errors of `DELEX`.'],
   redisEvents: [2, 'The event `keymiss`; corrected events of `COPY`, `MOVE` and `FLUSHALL`.'],
   redisKeysLimit: [2, '`KEYS` fails on a large database, which scripts can see.'],
@@ -61,7 +62,7 @@ export const FEATURES = {
 
   initialLevel: [4, "A new cluster's first entry sets its level."],
   durableNotices: [4, "A follower commits on the leader's durable notice."],
-  largeHeap: [4, 'The data no longer has to fit the smaller heap of 0.3.0.'],
+  largeHeap: [4, 'The data no longer has to fit a heap of half the memory.'],
   memberCalls: [4, "Members answer each other's questions about their clients."],
   strictBridges: [4, 'Every possible claim on a bridged lock is queued or refused.'],
   tenants: [4, 'Tenants.'],
@@ -127,6 +128,7 @@ export const FEATURES = {
   redisSentinelPrimaries: [10, "Valkey's names for Sentinel's subcommands."],
   etcdMove: [10, "A cluster restored from etcd's directories keeps its id, and agrees on hashes."],
 
+  forcedLevel: [11, 'A leader raises older data to the floor, without the absent members.'],
   literalNames: [11, "The command in a tenant's refusal has `--escaped` if its prefix needs that."],
   issuedTokens: [11, 'By default, a fenced write refuses a token that was never issued.'],
   consulMachines: [
@@ -137,13 +139,15 @@ export const FEATURES = {
 
 /**
  * Each feature's level. A procedure, keyspace or option names it as `since`, and a Redis command as
- * `level`. Other code asks `featureLevel >= SINCE.bridges`. If the older levels need code of their
- * own, it goes into the folder's `legacy.ts`.
+ * `level`. Other code asks `featureLevel >= SINCE.bridges`. Only apply asks for a level up to the
+ * floor. If those levels need code of their own, it goes into the folder's `legacy.ts`.
  */
 export const SINCE = Object.fromEntries(
   Object.entries(FEATURES).map(([name, [level]]) => [name, level]),
 ) as { readonly [Name in keyof typeof FEATURES]: number };
 
-/** The newest and the oldest level at which this software can take part. */
+/** The newest and the oldest level whose entries this software can apply. */
 export const FEATURE_LEVEL: number = Math.max(...Object.values(SINCE));
 export const FEATURE_LEVEL_OLDEST = 1;
+/** The previous release's level. Below it, a member only replays, and serves no client. */
+export const FEATURE_LEVEL_FLOOR = 10;

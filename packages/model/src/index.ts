@@ -17,7 +17,7 @@ export * from './crc32c.ts';
 export * from './entry.ts';
 export * from './errors.ts';
 export { every } from './every.ts';
-export { FEATURE_LEVEL, FEATURE_LEVEL_OLDEST, SINCE } from './features.ts';
+export { FEATURE_LEVEL, FEATURE_LEVEL_FLOOR, FEATURE_LEVEL_OLDEST, SINCE } from './features.ts';
 export { formatBytes } from './format-bytes.ts';
 export { millisecondsOf, parseGoDuration } from './go-duration.ts';
 export * from './ids.ts';

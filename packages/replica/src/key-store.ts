@@ -60,7 +60,7 @@ export interface Settings {
     state: StateView,
   ): Setting | undefined;
   /** One transaction for all the writes, in their order. `outcomeOf` interprets its result. */
-  encode(writes: readonly SettingWrite[], featureLevel?: number): Uint8Array;
+  encode(writes: readonly SettingWrite[]): Uint8Array;
   /** A setting's `access` as users know it, without secrets. */
   describeAccess?(access: Uint8Array): string;
   /** Tells whether a setting's `access` lets this caller read it. Without it, any does. */

@@ -1,5 +1,6 @@
 import {
   type Arrival,
+  FEATURE_LEVEL_FLOOR,
   type FileError,
   type Incarnation,
   type Index,
@@ -7,7 +8,6 @@ import {
   LockstepError,
   type MemberId,
   type Sequence,
-  SINCE,
 } from '@lockstep/model';
 import { type Configuration, createRaft } from '@lockstep/raft';
 import {
@@ -37,6 +37,7 @@ import type {
   ReplicaStatus,
 } from './contract.ts';
 import type { Engine } from './engine.ts';
+import { isBelowFloor } from './leader/feature-level.ts';
 import { finalizeLevel } from './leader/finalize.ts';
 import type { FollowedLog, LogFollower } from './log/log-follower.ts';
 import { Loop } from './loop/loop.ts';
@@ -261,9 +262,7 @@ class Member implements MemberReplica {
 
   #arrivalOf({ arrival, isGone, isReading }: Caller, nowMs: number): Arrival {
     const { arrivals, machine } = this.#parts;
-    const mayJudgeWaiting =
-      machine.featureLevel < SINCE.closedPipelines ||
-      machine.option(LATE_REQUESTS_OPTION) === 'strict';
+    const mayJudgeWaiting = machine.option(LATE_REQUESTS_OPTION) === 'strict';
     if (mayJudgeWaiting && (!isGone || isReading)) return arrivals.counted(arrival, nowMs);
     return arrival ?? arrivals.now(nowMs);
   }
@@ -446,11 +445,12 @@ class Member implements MemberReplica {
       : new LockstepError('NOT_READY');
   }
 
-  /** Refuses a command above the cluster's feature level. */
+  /** Refuses a command above the cluster's feature level. A new cluster starts at the floor. */
   #tooNew(command: Uint8Array): LockstepError | undefined {
     const { machine } = this.#parts;
+    if (isBelowFloor(machine)) return new LockstepError('NOT_READY');
     const wanted = machine.levelWanted(command);
-    return wanted === 0 ? undefined : levelError(machine, wanted);
+    return wanted <= FEATURE_LEVEL_FLOOR ? undefined : levelError(machine, wanted);
   }
 
   #later(callback: () => void): void {
@@ -469,7 +469,11 @@ class Member implements MemberReplica {
     parts.meter?.afterIteration(nowMs);
     const { featureLevel } = parts.machine;
     if (featureLevel !== this.#featureLevel) {
-      if (this.#featureLevel !== 0) parts.options.log?.(`feature level raised to ${featureLevel}`);
+      if (this.#featureLevel !== 0) {
+        parts.options.log?.(`feature level raised to ${featureLevel}`);
+        // No later start then has to replay the entries of the lower level.
+        parts.writer.syncSoon();
+      }
       this.#featureLevel = featureLevel;
     }
     this.#updateStatus(nowMs);
@@ -479,7 +483,8 @@ class Member implements MemberReplica {
   #updateStatus(nowMs: number): void {
     const parts = this.#parts;
     if (!this.#serving && !parts.checkpointLost) {
-      this.#serving = parts.machine.appliedIndex >= this.#servingFrom;
+      this.#serving =
+        parts.machine.appliedIndex >= this.#servingFrom && !isBelowFloor(parts.machine);
     }
     const inContact = this.#isInContact(nowMs);
     this.quorumLoss.update(inContact, nowMs);

@@ -1,8 +1,18 @@
-import { BinaryWriter, ProcedureFamily, writeCommandHead } from '@lockstep/model';
-import { FEATURE_LEVEL, type Procedure } from '@lockstep/state-machine';
+import {
+  BinaryWriter,
+  FEATURE_LEVEL_FLOOR as FLOOR,
+  ProcedureFamily,
+  writeCommandHead,
+} from '@lockstep/model';
+import {
+  encodeForcedFeatureLevel,
+  encodeRaiseFeatureLevel,
+  FEATURE_LEVEL,
+  type Procedure,
+} from '@lockstep/state-machine';
 import { describe, expect, it } from 'vitest';
 import { levelRefusal } from '../src/index.ts';
-import { dueFeatureLevel } from '../src/leader/feature-level.ts';
+import { dueFeatureLevel, dueLevelCommand } from '../src/leader/feature-level.ts';
 import { World } from './test-world.ts';
 
 describe('the feature level', () => {
@@ -28,16 +38,32 @@ describe('the feature level', () => {
   });
 
   it('decides who is refused at the handshake, in words that say what to do', () => {
-    const refusal = (cluster: number, oldest: number, newest: number) =>
-      levelRefusal(cluster, { member: 3, levels: { oldest, newest } });
-    expect(refusal(1, 1, 1)).toBe(undefined);
-    expect(refusal(1, 1, 2)).toBe(undefined);
-    expect(refusal(2, 1, 1)).toBe(
-      'member 3 supports feature level 1, the cluster is at 2: upgrade it',
+    const refusal = (cluster: number, newest: number, more = {}) =>
+      levelRefusal(cluster, { member: 3, levels: { oldest: 1, newest, ...more } });
+    for (const cluster of [1, FLOOR]) expect(refusal(cluster, FLOOR)).toBe(undefined);
+    expect(refusal(FLOOR + 1, FLOOR)).toBe(
+      `member 3 supports feature level ${FLOOR}, the cluster is at ${FLOOR + 1}: upgrade it`,
     );
-    expect(refusal(1, 2, 3)).toBe(
-      'member 3 needs feature level 2, the cluster is at 1: upgrade the others first',
+    expect(refusal(4, 4)).toMatch(/supports feature level 4.*one release at a time, or stop all/);
+    expect(refusal(4, FLOOR, { held: 4 })).toMatch(/holds feature level 4.*finalize.*or stop all/);
+    expect(refusal(FLOOR, FLOOR, { held: 4 })).toBe(undefined);
+    expect(refusal(FLOOR, 99, { oldest: 98 })).toBe(
+      `member 3 needs feature level 98, the cluster is at ${FLOOR}: upgrade the others first`,
     );
+  });
+
+  it('rises to the floor without absent members, once no earlier term can raise it', () => {
+    const due = (appliedTerm: number, ...records: object[]) =>
+      dueLevelCommand(
+        { featureLevel: 4, appliedIndex: 9, appliedTerm, members: () => records as never },
+        2,
+        [],
+      );
+    const [old, current] = [{ featureLevel: 7 }, { featureLevel: FEATURE_LEVEL }];
+    expect(due(1, current, old)).toBe(undefined);
+    expect(due(2, current, old)).toEqual(encodeForcedFeatureLevel(FLOOR));
+    expect(due(2, current, { ...current, heldLevel: 4 })).toEqual(encodeRaiseFeatureLevel(FLOOR));
+    expect(due(2, current, current)).toEqual(encodeRaiseFeatureLevel(FEATURE_LEVEL));
   });
 
   it('keeps what is newer out of the log, with an error that names both levels', () => {

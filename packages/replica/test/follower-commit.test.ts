@@ -1,11 +1,10 @@
-import { FEATURE_LEVEL } from '@lockstep/state-machine';
 import { decodeFrame, LoopbackNetwork } from '@lockstep/transport';
 import { afterEach, describe, expect, it, vi } from 'vitest';
 import { type TestMember, World, type WorldOptions } from './test-world.ts';
 
 /** A cluster in which the leader no longer gets acknowledgements. */
 function withoutAcknowledgements(options: WorldOptions = {}) {
-  const world = new World({ handshakeLevel: FEATURE_LEVEL, ...options });
+  const world = new World(options);
   const leader = world.elect();
   world.time.advance(1510);
   const { send } = LoopbackNetwork.prototype;
@@ -57,12 +56,8 @@ describe('a write at a follower', () => {
     expect(elsewhere.saw).toBe(true);
   });
 
-  it.each<[string, WorldOptions]>([
-    ['at a held level', { levels: () => ({ heldLevel: 3 }) }],
-    ['if its handshake does not announce level 4', { handshakeLevel: undefined }],
-    ['of five voters', { members: 5 }],
-  ])('waits for the commit index %s', (_name, options) => {
-    const { world, followers, heal } = withoutAcknowledgements(options);
+  it('waits for the commit index of five voters', () => {
+    const { world, followers, heal } = withoutAcknowledgements({ members: 5 });
     followers[0]!.write('a');
     world.time.settle();
     expect(followers[0]!.outcome('a')).toBeUndefined();

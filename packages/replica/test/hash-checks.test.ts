@@ -26,7 +26,6 @@ function writeOn(world: World): void {
 describe('state hashes', () => {
   it.each([1, 2, 3])('stop the one member of three that differs, leader or not (%i)', (wrong) => {
     const { world, odd } = diverge(3, wrong);
-    if (wrong === 1) expect(odd).toBe(world.leader);
     writeOn(world);
     expect(odd.fatal?.message).toMatch(
       /state hash at index \d+ is \w{16}, the majority's is \w{16}/,

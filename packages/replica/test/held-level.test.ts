@@ -1,7 +1,12 @@
-import { FEATURE_LEVEL, levelError, levelHold } from '@lockstep/state-machine';
+import {
+  encodeInitialFeatureLevel,
+  FEATURE_LEVEL,
+  levelError,
+  levelHold,
+} from '@lockstep/state-machine';
 import { describe, expect, it } from 'vitest';
 import type { FinalizeResult } from '../src/index.ts';
-import { dueFeatureLevel, initialLevelCommands } from '../src/leader/feature-level.ts';
+import { dueFeatureLevel, initialLevelCommand } from '../src/leader/feature-level.ts';
 import { type TestMember, World } from './test-world.ts';
 
 const OLD = FEATURE_LEVEL - 1;
@@ -98,7 +103,9 @@ describe('a held feature level', () => {
     expect(dueFeatureLevel(machine, [newest, {}])).toBe(FEATURE_LEVEL);
     expect(dueFeatureLevel(machine, [newest, { featureLevel: OLD }])).toBe(undefined);
     expect(dueFeatureLevel(machine, [newest, { ...newest, ...HELD }])).toBe(undefined);
-    expect(initialLevelCommands([newest, newest])).toHaveLength(1);
-    expect(initialLevelCommands([newest, { ...newest, heldLevel: 3 }])).toEqual([]);
+    expect(initialLevelCommand([newest, newest])).toEqual(encodeInitialFeatureLevel(FEATURE_LEVEL));
+    expect(initialLevelCommand([newest, { ...newest, ...HELD }])).toEqual(
+      encodeInitialFeatureLevel(OLD),
+    );
   });
 });

@@ -30,12 +30,12 @@ function request(member: TestMember, key: string, pipeline?: object, more?: obje
   return caller;
 }
 
-describe.each([6, 7, 8])('a late write of a value at level %i', (featureLevel) => {
+describe('a late write of a value', () => {
   it('gives way to a newer one only if its caller has gone', () => {
-    const { world, time, one, two } = started({ featureLevel });
+    const { world, time, one, two } = started();
     world.isolate(one);
     const late = ['shared', 'shared', 'own'].map((key) => request(one, key));
-    for (const caller of late.slice(1)) Object.assign(caller, { isGone: true, takesNothing: true });
+    for (const caller of late.slice(1)) Object.assign(caller, { isGone: true });
     time.advance(400);
     request(two, 'shared');
     time.advance(200);
@@ -145,8 +145,8 @@ describe('by the strict rule, a request that is held up', () => {
     expect(late.outcome).toBe('HELD_UP');
   });
 
-  it.each([5, 6])('is withdrawn with its pipeline if its caller has gone, at level %i', (level) => {
-    const { world, time, leader, one } = started({ featureLevel: level });
+  it('is withdrawn with its pipeline if its caller has gone', () => {
+    const { world, time, leader, one } = strict();
     const pipeline = {};
     world.isolate(one);
     request(one, 'old', pipeline).isGone = true;
@@ -268,8 +268,8 @@ it('the late writes of all members share an entry, and a departed one still give
 });
 
 describe('after its member has lost its lease, a request', () => {
-  function cutOff(featureLevel?: number) {
-    const { world, time, leader, one } = started({ featureLevel });
+  function cutOff() {
+    const { world, time, leader, one } = started();
     world.isolate(one);
     const callers = [
       request(one, 'waits', undefined, { outlivesIncarnation: true }),
@@ -282,11 +282,7 @@ describe('after its member has lost its lease, a request', () => {
     return { isDone: callers.map(({ outcome }) => outcome === 'done'), applied: leader.journal };
   }
 
-  it.each([8, 9])('is applied once at level %i, if its caller still waits', (level) => {
-    expect(cutOff(level)).toEqual({ isDone: [true, false, false], applied: ['waits'] });
-  });
-
-  it('fails at an older level', () => {
-    expect(cutOff(7)).toEqual({ isDone: [false, false, false], applied: [] });
+  it('is applied once, if its caller still waits', () => {
+    expect(cutOff()).toEqual({ isDone: [true, false, false], applied: ['waits'] });
   });
 });

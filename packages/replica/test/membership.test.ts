@@ -86,17 +86,6 @@ describe('the next configuration', () => {
     },
   );
 
-  it('takes one voter at a time where a joint one is not allowed', () => {
-    const step = (voters: number[], learners: number[], wanted: number[]) => {
-      const records = wanted.map((id) => record(id));
-      return nextConfiguration(configuration(voters, learners), records, () => true, false);
-    };
-    expect(step([1, 2, 3], [4], [1, 2, 4])).toEqual(configuration([1, 2, 3, 4]));
-    expect(step([1, 2, 3, 4], [], [1, 2, 4])).toEqual(configuration([1, 2, 4], [3]));
-    expect(step([1, 2, 4], [3], [1, 2, 4])).toEqual(configuration([1, 2, 4]));
-    expect(step([1, 2, 3], [], [1])).toEqual(configuration([1, 3], [2]));
-  });
-
   it('knows who has nobody to ask: both halves of a joint one may have the state', () => {
     const joint = { ...configuration([1]), votersOutgoing: [1, 2] };
     expect(

@@ -8,7 +8,6 @@ function setUp(stampedMs, clockOffsetMs = () => 0) {
   const state = {
     appliedIndex: 0,
     revision: 1,
-    featureLevel: 8,
     option: () => 'holds',
     lastSequence: () => 0,
   };

@@ -7,7 +7,7 @@ const tuning = {
   logEntriesMax: 50,
   logEntriesTrailing: 10,
   checkpointSyncMs: 200,
-  snapshotChunkBytes: 512,
+  snapshotChunkBytes: 384,
 };
 
 /** A follower that needs the state, and a leader that has it in many chunks. */

@@ -136,8 +136,6 @@ export interface WorldOptions {
   /** Commands of the first entry, as each member would have it; then nothing is seeded before. */
   readonly formation?: (member: MemberId) => readonly Uint8Array[];
   readonly restored?: ReplicaOptions['restored'];
-  /** Level that every member says it knows; left out: this software's. */
-  readonly featureLevel?: number;
   /** Level that every handshake announces; left out: none. */
   readonly handshakeLevel?: number | undefined;
   readonly levels?: (member: MemberId) => TestMember['levels'];
@@ -420,7 +418,7 @@ export class World {
           incarnation: number,
           name: `n${member.id}`,
           version: '0.1.0',
-          featureLevel: this.options.featureLevel ?? FEATURE_LEVEL,
+          featureLevel: FEATURE_LEVEL,
           dataDirectory: `directory-${member.id}`,
           addresses: {},
           ...levels,

@@ -138,6 +138,7 @@ export { encodePeerAddressHint } from './system/peer-address-hint.ts';
 export {
   encodeAdvanceRevision,
   encodeCheckHash,
+  encodeForcedFeatureLevel,
   encodeInitialFeatureLevel,
   encodeRaiseFeatureLevel,
   encodeReleaseWaiter,

@@ -68,7 +68,6 @@ class Machine extends StoreReader implements StateMachine {
   readonly #ledger: Ledger | undefined;
   readonly #versions: VersionRecorder;
   readonly #refusals = new RefusalLog();
-  readonly #tolerated = new RefusalLog();
   #loader: CheckpointLoader | undefined;
   /** False until the bootstrap state is written to the checkpoint, or a checkpoint is loaded. */
   #hasState = false;
@@ -81,7 +80,7 @@ class Machine extends StoreReader implements StateMachine {
     this.#tx = new MachineTransaction(this.store, registry, {
       leases: (tx) => new LeaseWrites(tx),
       waiters: (tx) => new WaiterWrites(tx),
-      bridge: (tx) => new BridgeWrites(tx, this.#tolerated),
+      bridge: (tx) => new BridgeWrites(tx),
       raiseFence,
       removeFence,
       setLockNote,
@@ -113,12 +112,8 @@ class Machine extends StoreReader implements StateMachine {
     return this.#refusals.list();
   }
 
-  foreseenClaims(): readonly RefusedClaims[] {
-    return this.#tolerated.list();
-  }
-
   noteRefusal(claim: UnservedClaim): void {
-    (this.#tx.bridge.isStrict ? this.#refusals : this.#tolerated).add(claim, this.time);
+    this.#refusals.add(claim, this.time);
   }
 
   get memoryBytes(): number {

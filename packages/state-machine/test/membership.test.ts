@@ -64,12 +64,14 @@ describe('member records', () => {
 
   test('a cluster of the first level removes without check or tombstone, as older members do', () => {
     const driver = started();
+    // The third byte is the procedure's version.
+    const removal = (id: number) => encodeRemoveMember(id).with(2, 1);
     for (const id of [1, 2, 3]) {
-      expect(driver.apply(encodeRemoveMember(id, 1))).toMatchObject([changed(id)]);
+      expect(driver.apply(removal(id))).toMatchObject([changed(id)]);
     }
     expect(driver.machine.members()).toEqual([]);
     expect(driver.machine.removedMembers()).toEqual([]);
-    expect(driver.machine.levelWanted(encodeRemoveMember(4, 1))).toBe(0);
+    expect(driver.machine.levelWanted(removal(4))).toBe(0);
     expect(new Driver().machine.levelWanted(encodeRemoveMember(4))).toBe(2);
   });
 

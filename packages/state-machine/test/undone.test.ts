@@ -24,7 +24,6 @@ describe('what a recovery below level 5 undid', () => {
     const { driver, lost, jump } = recoveredAtLevel4();
     expect(undoneUntil(driver.machine, lost)).toBe(jump);
     expect(undoneUntil(driver.reloaded().machine, lost)).toBeUndefined();
-    expect(dueUndoneRecord(driver.machine)).toBeUndefined();
 
     driver.apply(encodeRaiseFeatureLevel(5));
     driver.apply(dueUndoneRecord(driver.machine)!);

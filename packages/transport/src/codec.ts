@@ -30,7 +30,6 @@ const Tag = {
   Clock: 10,
   Times: 11,
   SnapshotChunk: 12,
-  /** From feature level 4. Older versions close the connection on it. */
   Durable: 13,
   /** From feature level 6. */
   TimedForward: 14,

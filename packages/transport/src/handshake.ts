@@ -19,7 +19,7 @@ export interface Handshake {
   readonly dataDirectory: string;
   /** Counts the sender's connections, so that a delayed old one cannot replace a newer one. */
   readonly link: number;
-  /** Feature levels that the sender supports. The first release omits them, meaning level 1. */
+  /** Feature levels that the sender supports. Without them, it supports only level 1. */
   readonly levels: FeatureLevels;
   /** Sent only to a member that accepts them. */
   readonly locations?: readonly Location[] | undefined;

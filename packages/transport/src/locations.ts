@@ -8,7 +8,7 @@ import { unmappedIp } from '@lockstep/model';
 /** As the member itself reports it. A connection's source address may be that of a proxy. */
 export type Location = readonly [member: MemberId, ip: string, port: number];
 
-/** In the WebSocket upgrade, says that the sender accepts locations. 0.6.0 would refuse them. */
+/** In the WebSocket upgrade, says that the sender accepts locations. */
 export const LOCATIONS_HEADER = 'lockstep-locations';
 /** DNS gets a head start, so that a location is normally unused while DNS is right. */
 export const LOCATION_DELAY_MS = 250;

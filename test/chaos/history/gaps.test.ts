@@ -1,15 +1,14 @@
-// A member records nothing while it runs release 0.5.0, or when it catches up from a snapshot.
+// A member records nothing when it catches up from a snapshot.
 import { expect, it, onTestFinished } from 'vitest';
 import type { History } from '../../../packages/admin/src/api.ts';
-import { Cluster, MAIN, type Member } from '../../support/cluster.ts';
-import { previousBuild, RELEASES } from '../../support/previous-build.ts';
+import { Cluster, type Member } from '../../support/cluster.ts';
 import { Redis } from '../../support/redis.ts';
 import { isLong } from '../../support/rounds.ts';
 
 it.runIf(isLong)(
-  'peers fill the gaps of a rollback and of a snapshot',
+  'peers fill the gap of a snapshot',
   async () => {
-    const cluster = await Cluster.start(3, ['--max-feature-level=5']);
+    const cluster = await Cluster.start(3);
     onTestFinished(() => cluster.stop());
     const [n1, n2, n3] = cluster.members as [Member, Member, Member];
     const redis = await Redis.open(n2.ports.redis);
@@ -18,9 +17,8 @@ it.runIf(isLong)(
       await redis.call('DEL', 'job');
       expect(await redis.call('SET', 'job', who, 'NX', 'PX', 600_000)).toBe('OK');
     }
-    async function restart(main: string): Promise<void> {
+    async function restart(): Promise<void> {
       await n1.stop('SIGTERM');
-      n1.main = main;
       n1.start();
       await cluster.allHealthy();
     }
@@ -40,17 +38,11 @@ it.runIf(isLong)(
 
     await hold('ann');
     await cluster.stateHashes();
-    await restart(previousBuild(RELEASES.find(({ version }) => version === '0.5.0')).main!);
-    await hold('bob');
-    await expect
-      .poll(() => history(n2), patiently)
-      .toEqual({ holds: 'ann forced,bob held', gaps: '', missing: 'runs an older release' });
-    await cluster.stateHashes();
-    await restart(MAIN);
     await n1.stop('SIGTERM');
+    await hold('bob');
     await hold('cid');
     for (let i = 0; i < 200; i++) await redis.call('SET', 'filler', 'x'.repeat(1_000_000));
-    await restart(MAIN);
+    await restart();
     await expect
       .poll(() => history(n1), patiently)
       .toEqual({
@@ -62,7 +54,7 @@ it.runIf(isLong)(
     await Promise.all([n2.stop(), n3.stop()]);
     expect(await history(n1)).toMatchObject({
       holds: 'ann unknown,cid held',
-      gaps: expect.stringMatching(/kept no history.*from a snapshot/),
+      gaps: expect.stringMatching(/from a snapshot/),
     });
   },
   600_000,

@@ -1,7 +1,8 @@
 // Turns off each branch for an old feature level in turn, and looks for a stored log that then
 // replays differently. A branch is a comparison such as `tx.featureLevel >= SINCE.bridges`.
+import { execFileSync } from 'node:child_process';
 import { readFileSync, rmSync } from 'node:fs';
-import { join, relative } from 'node:path';
+import { join } from 'node:path';
 import { fileURLToPath, pathToFileURL } from 'node:url';
 import { build, type Plugin } from 'esbuild';
 import { SINCE } from '../../../packages/model/src/features.ts';
@@ -12,7 +13,6 @@ import { readLog, type StoredLog } from './replay.ts';
 export interface Branch {
   /** The file and the feature. */
   readonly name: string;
-  readonly line: number;
   readonly level: number;
   /** The releases whose replay reaches the comparison. */
   readonly reachedBy: Set<string>;
@@ -21,23 +21,37 @@ export interface Branch {
 
 const COMPARISON = /(?<=(?:>=|<)\s+)SINCE\.(\w+)/g;
 
-/** Makes each comparison ask `globalThis.levelOf(id)`, where `id` is its index in `branches`. */
-const switching = (branches: Branch[]): Plugin => ({
-  name: 'switches',
-  setup: ({ onLoad }) =>
-    onLoad({ filter: /\/src\/.*\.ts$/ }, ({ path }) => {
-      const source = readFileSync(path, 'utf8');
-      const contents = source.replace(COMPARISON, (_, feature, at) => {
-        const name = `${relative(ROOT, path)} ${feature}`;
-        const line = source.slice(0, at).split('\n').length;
-        const length = branches.push({ name, line, level: SINCE[feature], reachedBy: new Set() });
-        return `globalThis.levelOf(${length - 1})`;
-      });
-      return { contents, loader: 'ts' };
-    }),
-});
+/** The product's files that may have a branch. */
+function candidates(): string[] {
+  const args = ['grep', '-lF', 'SINCE.', '--', 'packages/*/src/*', 'apps/*/src/*', ':!*/testing/*'];
+  return execFileSync('git', args, { cwd: ROOT, encoding: 'utf8' }).trim().split('\n');
+}
 
-/** Every branch in the adapters and in the packages that they use. */
+/** Makes each comparison ask `globalThis.levelOf(id)`, where `id` is its index in `branches`. */
+function switching(branches: Branch[]): Plugin {
+  const switched = new Map<string, string>();
+  for (const file of candidates()) {
+    const source = readFileSync(join(ROOT, file), 'utf8');
+    const contents = source.replace(COMPARISON, (comparison, feature, at) => {
+      const isInComment = /^\s*(\/\/|\/?\*)/.test(
+        source.slice(source.lastIndexOf('\n', at) + 1, at),
+      );
+      if (isInComment) return comparison;
+      const branch = { name: `${file} ${feature}`, level: SINCE[feature], reachedBy: new Set() };
+      return `globalThis.levelOf(${branches.push(branch) - 1})`;
+    });
+    switched.set(join(ROOT, file), contents);
+  }
+  return {
+    name: 'switches',
+    setup: ({ onLoad }) =>
+      onLoad({ filter: /\.ts$/ }, ({ path }) =>
+        switched.has(path) ? { contents: switched.get(path), loader: 'ts' } : undefined,
+      ),
+  };
+}
+
+/** Every branch of the product. */
 export async function tryBranches(): Promise<Branch[]> {
   const branches: Branch[] = [];
   const directory = bundleDirectory();
@@ -76,5 +90,5 @@ export async function tryBranches(): Promise<Branch[]> {
         differenceFrom(logs.get(version)) !== undefined,
     )?.version;
   }
-  return branches.sort((a, b) => a.name.localeCompare(b.name) || a.line - b.line);
+  return branches;
 }

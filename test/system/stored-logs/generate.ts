@@ -35,9 +35,12 @@ async function buildOf(which: Release): Promise<Build> {
     import(pathToFileURL(join(mainOf(which), `../../../../packages/${name}/dist/index.js`)).href);
   const protocols = ['etcd', 'zookeeper', 'redis', ...(which.featureLevel >= 3 ? ['consul'] : [])];
   const extensionOf = async (name: string) => (await load(`adapter-${name}`))[`${name}Extension`];
+  const { createStateMachine } = await load('state-machine');
+  const withWholeKeys = ({ image, ...options }) =>
+    createStateMachine({ ...options, image: { set: (key, value) => image.set('', key, value) } });
   return {
     decodeEntry: (await load('model')).decodeEntry,
-    createStateMachine: (await load('state-machine')).createStateMachine,
+    createStateMachine: which.featureLevel === 1 ? withWholeKeys : createStateMachine,
     extensions: await Promise.all(protocols.map(extensionOf)),
   };
 }

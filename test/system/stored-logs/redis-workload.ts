@@ -143,9 +143,9 @@ export async function locks(session: Session): Promise<void> {
   await waiter(queued);
   await waiter('LOCK ACQUIRE lock third PX 100000 BLOCK 0');
   await waiter('LOCK ACQUIRE lock fourth PX 100 BLOCK 300');
-  await session.scripted(
-    'LOCK INFO lock\nLOCK WAITERS lock\nSET lock other NX\nLOCK ACQUIRE lock x PX 9',
-  );
+  await session.scripted('LOCK WAITERS lock\nSET lock other NX\nLOCK ACQUIRE lock x PX 9');
+  // Its reply has fewer fields in 0.1.0, and apply has no branch for that.
+  if (session.level > 1) await session.scripted('LOCK INFO lock');
   await waiter('LOCK ACQUIRE lock fifth PX 100 BLOCK 300 MAXQUEUE 3');
   second.close();
   await setTimeout(150);

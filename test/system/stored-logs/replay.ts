@@ -4,7 +4,12 @@ import { createHash } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import { brotliDecompressSync } from 'node:zlib';
 import type { decodeEntry } from '@lockstep/model';
-import type { createStateMachine, Extension, StateMachine } from '@lockstep/state-machine';
+import type {
+  createStateMachine,
+  Extension,
+  PostponedRows,
+  StateMachine,
+} from '@lockstep/state-machine';
 
 /** What applies the log in one release. */
 export interface Build {
@@ -41,20 +46,28 @@ export function readLog(version: string): StoredLog {
 
 export class Replay {
   readonly machine: StateMachine;
-  readonly rows = new Map<string, Uint8Array>();
+  readonly #rows = new Map<string, Uint8Array>();
   readonly #build: Build;
   #steps = 0;
+  #postponed: PostponedRows | undefined;
 
   constructor(build: Build) {
     const set = (prefix: string, key: string, value: Uint8Array | undefined): void => {
-      if (value === undefined) this.rows.delete(prefix + key);
-      else this.rows.set(prefix + key, value.slice());
+      if (value === undefined) this.#rows.delete(prefix + key);
+      else this.#rows.set(prefix + key, value.slice());
+    };
+    const postpone = (rows: PostponedRows): void => {
+      this.#postponed = rows;
     };
     const extensions = build.extensions.map((extension) => ({
       ...extension,
       procedures: extension.procedures.map((procedure) => this.#counting(procedure)),
     }));
-    this.machine = build.createStateMachine({ image: { set }, extensions, bootstrap: BOOTSTRAP });
+    this.machine = build.createStateMachine({
+      image: { set, postpone },
+      extensions,
+      bootstrap: BOOTSTRAP,
+    });
     this.#build = build;
   }
 
@@ -80,10 +93,15 @@ export class Replay {
     return `${machine.stateHash()} ${this.#steps}`;
   }
 
+  /** The checkpoint, in key order. */
+  rows(): [key: string, value: Uint8Array][] {
+    this.#postponed?.write();
+    return [...this.#rows].sort(([a], [b]) => (a < b ? -1 : 1));
+  }
+
   rowsDigest(): string {
     const hash = createHash('sha256');
-    for (const key of [...this.rows.keys()].sort()) {
-      const value = this.rows.get(key)!;
+    for (const [key, value] of this.rows()) {
       hash.update(`${key.length} ${value.length} ${key}`, 'latin1').update(value);
     }
     return hash.digest('hex');
@@ -103,8 +121,7 @@ export function firstDifference(build: Build, log: StoredLog): string | undefine
       return `the checkpoint's rows differ after entry ${at + 1}`;
   }
   const loaded = new Replay(build).machine;
-  for (const key of [...replay.rows.keys()].sort())
-    loaded.load(Buffer.from(key, 'latin1'), replay.rows.get(key)!);
+  for (const [key, value] of replay.rows()) loaded.load(Buffer.from(key, 'latin1'), value);
   loaded.loaded();
   return loaded.stateHash() === replay.machine.stateHash()
     ? undefined

@@ -3,9 +3,7 @@ import { RELEASES } from '../../support/previous-build.ts';
 import { readLog } from './replay.ts';
 import { differenceFrom } from './this-build.ts';
 
-const STORED = RELEASES.filter(({ featureLevel }) => ![1, 9].includes(featureLevel));
-
-it.each(STORED)('replays the log of $version to its hashes, steps and rows', ({ version }) => {
+it.each(RELEASES)('replays the log of $version to its hashes, steps and rows', ({ version }) => {
   const log = readLog(version);
   expect(log.entries.length).toBeGreaterThan(200);
   expect(differenceFrom(log)).toBeUndefined();

@@ -1,152 +1,52 @@
-import { execFileSync } from 'node:child_process';
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { brotliDecompressSync } from 'node:zlib';
-import { FEATURE_LEVEL } from '@lockstep/state-machine';
-import { afterAll, describe, expect, it, onTestFinished } from 'vitest';
-import { lockstepJson } from '../../../apps/lockstep/test/run-command.ts';
-import { AUTH } from '../../../packages/adapter-etcd/src/wire/api.ts';
-import { Cluster, Member } from '../../support/cluster.ts';
-import { freePorts } from '../../support/ports.ts';
+import { describe, expect, it, onTestFinished } from 'vitest';
+import { lockstep, lockstepJson } from '../../../apps/lockstep/test/run-command.ts';
+import { CLUSTER } from '../../../packages/adapter-etcd/src/wire/api.ts';
+import { Cluster } from '../../support/cluster.ts';
+import { Etcd } from '../../support/etcd.ts';
 import { RELEASES } from '../../support/previous-build.ts';
 import { restoring } from '../../support/restore.ts';
-import { until } from '../../support/until.ts';
 import {
-  BRIDGED,
-  CONSUL_LOCK,
-  connect,
-  LEASE_SECONDS,
-  LOCK,
-  PASSWORD,
-  PROTOCOLS,
-  readAll,
-  trackedPrefix,
-} from './contents.ts';
-import { readChanges, readHistory } from './history.ts';
+  consulPort,
+  expectRollback,
+  expectWhole,
+  golden,
+  openDirectory,
+  scratch,
+  unpack,
+} from './whole.ts';
 
-const golden = (name: string) => readFileSync(new URL(`golden/${name}`, import.meta.url));
-
-const [consulPort] = await freePorts(1);
-const CONSUL = `--listen-consul=127.0.0.1:${consulPort}`;
-
-/** The member serves what the old release served, and locks, leases and users still work. */
-async function expectWhole(member: Member, answers: Buffer, level: number): Promise<void> {
-  const isUpgraded = async () => (await member.status())?.self.featureLevel === FEATURE_LEVEL;
-  await until(isUpgraded, 120_000, () => member.output);
-  const clients = await connect(member, consulPort);
-  onTestFinished(() => clients.close());
-  const { etcd, redis, zookeeper, consul, call } = clients;
-  const expected = JSON.parse(answers.toString());
-  expect(await readAll(clients, level)).toEqual(expected);
-
-  const { token, leases } = expected;
-  const stale = await redis.call(
-    'GUARD',
-    'HIGH',
-    'invoices',
-    token - 1,
-    'SET',
-    'invoice:7',
-    'late',
-  );
-  expect(String(stale)).toContain('FENCED');
-  expect(await call(`LOCK ACQUIRE ${LOCK} worker-2 EX 60`)).toBeNull();
-  expect(await call(`LOCK RELEASE ${LOCK} worker-1`)).toBe(1);
-  expect(await call(`LOCK ACQUIRE ${LOCK} worker-2 EX 60`)).toBeGreaterThan(token);
-
-  expect(leases).toHaveLength(2);
-  for (const lease of leases.map(BigInt)) {
-    expect((await etcd.timeToLive(lease)).TTL).toBeGreaterThan(LEASE_SECONDS - 3600);
-    await etcd.revoke(lease);
-  }
-  expect((await etcd.prefix('early/leased')).kvs).toEqual([]);
-
-  if (level >= 3) {
-    const { ID } = await consul('PUT', 'session/create', '{}');
-    const acquire = (key: string) => consul('PUT', `kv/${key}?acquire=${ID}`, 'worker-2');
-    expect(await acquire(CONSUL_LOCK)).toBe(false);
-    await consul('PUT', `session/destroy/${expected.sessions[0].ID}`);
-    expect(await acquire(CONSUL_LOCK)).toBe(true);
-
-    expect(await call(`DEL ${BRIDGED}`)).toBe(1);
-    expect((await etcd.prefix(`${BRIDGED}/`)).kvs).toEqual([]);
-    expect(await zookeeper.children(`/${BRIDGED}`)).toEqual([]);
-    expect(await acquire(`${BRIDGED}/.lock`)).toBe(true);
-    expect(await call(`SET ${BRIDGED} worker-3 NX EX 60`)).toBeNull();
-  }
-
-  if (level < 2) return;
-  expect(await call(`AUTH shop ${PASSWORD}`)).toBe('OK');
-  expect(String(await redis.call('GET', 'early:text'))).toContain('NOPERM');
-  await etcd.call(AUTH.enable);
-  const login = (password: string) => etcd.call(AUTH.authenticate, { name: 'root', password });
-  expect((await login(PASSWORD)).token).not.toBe('');
-  await expect(login('wrong')).rejects.toThrow('authentication failed');
+async function expectAgreement(cluster: Cluster): Promise<void> {
+  expect(new Set(await cluster.stateHashes()).size).toBe(1);
 }
 
-/** Clients' addresses and the cluster's events are not in the log, so a replay cannot supply them. */
-async function expectHistory(member: Member, answer: Buffer): Promise<void> {
-  await until(
-    () => member.healthy(),
-    120_000,
-    () => member.output,
-  );
-  const { events, ...rest } = JSON.parse(answer.toString());
-  expect(await readHistory(member)).toMatchObject({
-    ...rest,
-    events: expect.arrayContaining(events),
-  });
+async function restore(count: number, source: string, ...more: string[]): Promise<Cluster> {
+  const env = (name: string) =>
+    name === 'n1' ? { LOCKSTEP_LISTEN_CONSUL: `127.0.0.1:${consulPort}` } : {};
+  const cluster = await Cluster.start(count, [], { ...restoring(source, ...more), env });
+  onTestFinished(() => cluster.stop());
+  return cluster;
 }
 
-/** The values that a rollback restores were written by the old release, and only to its journal. */
-async function expectRollback(member: Member): Promise<void> {
-  for (const protocol of PROTOCOLS) {
-    const prefix = trackedPrefix(protocol, 'early');
-    const run = (...words: string[]) =>
-      lockstepJson(...words, '--protocol', protocol, '--admin', `127.0.0.1:${member.ports.admin}`);
-    const { changes } = await run('changes', prefix);
-    expect(changes).toHaveLength(3);
-    await run('rollback', prefix, '--to', String(changes[2].revision - 1), '--yes');
-    expect((await run('get', prefix, '--prefix')).keys).toMatchObject([
-      { key: `${prefix}kept`, value: { text: 'Größe' } },
-      { key: `${prefix}removed`, value: { text: 'needed' } },
-    ]);
-  }
-}
-
-describe.each(RELEASES)('what release $version stored', ({ version, featureLevel }) => {
-  const directory = mkdtempSync(join(tmpdir(), 'lockstep-stored-'));
-  afterAll(() => rmSync(directory, { recursive: true, force: true }));
-
-  it('opens whole from its data directory', async () => {
-    const input = brotliDecompressSync(golden(`${version}.data.tar.br`));
-    execFileSync('tar', ['-x', '-f', '-', '-C', directory], { input });
-    const [peer, etcd, zookeeper, redis, admin] = await freePorts(5);
-    const ports = { peer, etcd, zookeeper, redis, admin };
-    const flags = Object.entries(ports).map(([name, port]) => `--listen-${name}=127.0.0.1:${port}`);
-    // The default retention would delete the stored history, which grows older every day.
-    flags.push('--history-retention=3650d');
-    const member = new Member('n1', ports, ['--data-dir', join(directory, 'n1'), ...flags, CONSUL]);
+/** Adds members to a cluster of one, whose record still has the address of the stored run. */
+async function grow(cluster: Cluster, count: number): Promise<void> {
+  await cluster.allHealthy();
+  const { ports } = cluster.members[0];
+  const etcd = new Etcd(ports.etcd);
+  onTestFinished(() => etcd.close());
+  const [{ ID }] = (await etcd.call(CLUSTER.memberList)).members;
+  await etcd.call(CLUSTER.memberUpdate, { ID, peerURLs: [`http://127.0.0.1:${ports.peer}`] });
+  while (cluster.members.length < count) {
+    const member = await cluster.newcomer();
+    const peer = `--peer=127.0.0.1:${member.ports.peer}`;
+    await lockstep('member', 'add', member.name, peer, `--admin=127.0.0.1:${ports.admin}`);
+    cluster.admit(member);
     member.start();
-    onTestFinished(() => member.stop());
-    if (featureLevel >= 6) await expectHistory(member, golden(`${version}.history.json`));
-    if (featureLevel >= 7) {
-      const changes = JSON.parse(golden(`${version}.changes.json`).toString());
-      expect(await readChanges(member)).toEqual(changes);
-    }
-    await expectWhole(member, golden(`${version}.data.json`), featureLevel);
-    if (featureLevel >= 7) await expectRollback(member);
-  });
-
-  it('opens whole from its snapshot', async () => {
-    const file = join(directory, 'snapshot');
-    writeFileSync(file, brotliDecompressSync(golden(`${version}.snapshot.br`)));
-    const cluster = await Cluster.start(1, [CONSUL], restoring(file));
-    onTestFinished(() => cluster.stop());
-    await expectWhole(cluster.members[0], golden(`${version}.snapshot.json`), featureLevel);
-  });
-});
+    await cluster.allHealthy();
+  }
+}
 
 const ARCHIVES = [
   // Of a cluster that was held at the level before the first release with backups.
@@ -154,16 +54,37 @@ const ARCHIVES = [
   ...RELEASES.slice(3).map((release) => ({ ...release, name: `${release.version}.archive` })),
 ];
 
-it.each(ARCHIVES)('$name opens whole, to its recorded hashes', async ({ name, featureLevel }) => {
-  const directory = mkdtempSync(join(tmpdir(), 'lockstep-stored-'));
-  onTestFinished(() => rmSync(directory, { recursive: true, force: true }));
-  const input = brotliDecompressSync(golden(`${name}.tar.br`));
-  execFileSync('tar', ['-x', '-f', '-', '-C', directory], { input });
-  const archive = join(directory, 'archive');
-  const { clusters } = await lockstepJson('backup', 'list', archive);
-  expect(clusters).toMatchObject([{ gaps: [], deletions: [{ keys: 10, keysBefore: 10 }] }]);
-  const source = restoring(archive, '--decrypt-with', join(directory, 'key'));
-  const cluster = await Cluster.start(1, [CONSUL], source);
-  onTestFinished(() => cluster.stop());
-  await expectWhole(cluster.members[0], golden(`${name}.json`), featureLevel);
+describe.each([1, 3])('in a cluster of %i', (count) => {
+  it.each(RELEASES)('the data directory of $version opens whole', async (release) => {
+    const cluster = await openDirectory(release);
+    const [member] = cluster.members;
+    if (count > 1) await grow(cluster, count);
+    await expectWhole(member, golden(`${release.version}.data.json`), release.featureLevel);
+    if (count === 1 && release.featureLevel >= 7) await expectRollback(member);
+    await expectAgreement(cluster);
+  });
+
+  it.each(RELEASES)('the snapshot of $version opens whole', async ({ version, featureLevel }) => {
+    const file = join(scratch(), 'snapshot');
+    writeFileSync(file, brotliDecompressSync(golden(`${version}.snapshot.br`)));
+    const cluster = await restore(count, file);
+    await expectWhole(cluster.members[0], golden(`${version}.snapshot.json`), featureLevel);
+    await expectAgreement(cluster);
+  });
+
+  it.each(ARCHIVES)('$name opens whole, to its recorded hashes', async ({ name, featureLevel }) => {
+    const directory = unpack(golden(`${name}.tar.br`));
+    const archive = join(directory, 'archive');
+    const { clusters } = await lockstepJson('backup', 'list', archive);
+    expect(clusters).toMatchObject([{ gaps: [], deletions: [{ keys: 10, keysBefore: 10 }] }]);
+    const cluster = await restore(count, archive, '--decrypt-with', join(directory, 'key'));
+    await expectWhole(cluster.members[0], golden(`${name}.json`), featureLevel);
+    await expectAgreement(cluster);
+  });
+});
+
+it.each(RELEASES.slice(3))("the archive of $version's stored log verifies", async ({ version }) => {
+  const file = new URL(`../stored-logs/golden/${version}.archive.tar.br`, import.meta.url);
+  const archive = join(unpack(readFileSync(file)), 'archive');
+  expect(await lockstep('backup', 'verify', archive)).toMatchObject({ code: 0 });
 });

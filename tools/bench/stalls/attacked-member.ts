@@ -37,8 +37,6 @@ export async function startMember() {
   for (const protocol of ['peer', 'etcd', 'zookeeper', 'admin']) {
     flags.push(`--listen-${protocol}`, `127.0.0.1:${await freePort()}`);
   }
-  // The attacks check the prices of one budget. From level 9 on, a request has up to 64.
-  flags.push('--max-feature-level=8');
   const meter = `data:text/javascript,${encodeURIComponent(TURN_METER)}`;
   const child = spawn(process.execPath, ['--import', meter, LOCKSTEP, 'serve', ...flags], {
     stdio: ['ignore', 'ignore', 'ignore', 'ipc'],

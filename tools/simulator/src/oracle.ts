@@ -83,14 +83,7 @@ export class Oracle implements Observer {
     this.heldLevel = settings.hasUpgrade ? new HeldLevel(world, settings) : undefined;
     const bridged = settings.bridgedClients ? BRIDGED_LOCKS : [];
     this.bridgedLocks = bridged.map(
-      (lock) =>
-        new BridgedLock(
-          world,
-          this.history,
-          lock,
-          settings.hasVariedBridges === true,
-          this.heldLevel,
-        ),
+      (lock) => new BridgedLock(world, this.history, lock, settings.hasVariedBridges === true),
     );
     this.consul = settings.consulClients
       ? { keys: new ConsulKeys(world, this.history), locks: new ConsulLocks(world, this.history) }

@@ -1,4 +1,5 @@
 // Everything that the simulator runs. A seed draws a row, and then the details within that row.
+import { FEATURE_LEVEL_FLOOR } from '@lockstep/model';
 import { drawBackup, type FixedBackup } from './archive/plan.ts';
 import { WAYS } from './callers/caller.ts';
 import {
@@ -259,7 +260,7 @@ const TABLE = {
   },
   'quiet-upgrade': {
     weight: 2,
-    ...cluster({ ...LEAN, ...FEW_CLIENTS, hasUpgrade: true, oldLevel: 3 }, withMajority),
+    ...cluster({ ...LEAN, ...FEW_CLIENTS, hasUpgrade: true }, withMajority),
     reaches: ['members rolled back'],
   },
   restores: {
@@ -383,7 +384,6 @@ const TABLE = {
       isStrict: true,
       programs: [stream.pick(['enterAndLeave', 'pipeline', 'writeBehindRead', 'appendAndClose'])],
       kinds: [stream.pick(['freeze', 'cut and reset'] as const)],
-      heldLevel: stream.pick([7, undefined]),
     })),
     reaches: ['command of a departed caller withdrawn', 'overtaken command undone'],
   },
@@ -402,7 +402,6 @@ const TABLE = {
       programs: stream.shuffled([...QUEUED_LOCKS, 'consul']).slice(0, 3),
       habits: ['spreads'],
       kinds: drawKinds(stream),
-      heldLevel: stream.pick([7, undefined, undefined, undefined]),
     })),
     reaches: ['requests given up', ...each('holds by way: ', ...WAYS)],
   },
@@ -546,7 +545,7 @@ const TABLE = {
   },
   finalize: {
     weight: 1,
-    ...callers(() => ({ heldLevel: 5, programs: ['finalizer'] })),
+    ...callers(() => ({ heldLevel: FEATURE_LEVEL_FLOOR, programs: ['finalizer'] })),
     reaches: ['finalize refused'],
   },
 } satisfies Record<string, Scenario>;

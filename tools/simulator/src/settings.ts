@@ -78,8 +78,6 @@ export interface Settings {
   readonly hasDatabaseTenant?: boolean;
   /** An operator upgrades members with the level held, rolls them back, and finalizes. */
   readonly hasUpgrade?: boolean;
-  /** The level of the release that the upgrade starts from. See `oldLevelOf`. */
-  readonly oldLevel?: number;
   /** Most compactions are of the kind that quiet watchers can pass. */
   readonly compactsAutomatically?: boolean;
   /** How often a backup is restored into a new cluster, after the run. Default: never. */
@@ -136,7 +134,6 @@ export function drawSettings(
     consulClients: drawClients(world, 'consul clients', narrow),
     setsFirstLevel: world.stream('first level').chance(0.75),
     hasTenants: world.stream('tenants').chance(1 / 3),
-    oldLevel: world.stream('old level').pick([3, 4, 5, 6, 7, 7, 7]),
     restores: world.stream('restores').pick([0, 0, 0, 0, 2, 3]),
     ...{ losesTerms: true, hasLastingClients: true, hasVariedBridges: true },
     ...{ hasDatabaseTenant: true, compactsAutomatically: true },
@@ -222,11 +219,8 @@ export const withRestores = (settings: Settings): Settings => ({
   hasLastingClients: true,
 });
 
-export const oldLevelOf = ({ oldLevel = 3 }: Settings): number => oldLevel;
-
-/** Varied bridges are left out, because only level 4 refuses their unknown recipes. */
 export function withUpgrade(settings: Settings): Settings {
-  return { ...settings, hasUpgrade: true, setsFirstLevel: true, hasVariedBridges: false };
+  return { ...settings, hasUpgrade: true, setsFirstLevel: true };
 }
 
 /** Turns the bridged workload on, whatever the seed has drawn. */

@@ -2,9 +2,7 @@
 import { type ForwardingOperator, ForwardingRefusal } from '@lockstep/adapter-redis';
 import { type ApiCall, ApiError, type ApiRoute } from '@lockstep/admin';
 import type { Alarm } from '@lockstep/admin/api';
-import { SINCE } from '@lockstep/model';
 import { caughtUp } from '@lockstep/replica';
-import { levelError } from '@lockstep/state-machine';
 import { shellWord } from '../client/output.ts';
 import { describeForwarding, FORWARDING_PATH } from '../client/redis-forwarding.ts';
 import { formatAddress, parseAddress } from '../settings/option-value.ts';
@@ -54,10 +52,6 @@ export function forwardingRoutes(
     const act = { subject: formatAddress(address), reason: text(body, 'reason') };
     const force = body.force === true;
     await caughtUp(replica);
-    if (replica.state.featureLevel < SINCE.redisCutOver) {
-      const { message, hint } = levelError(replica.state, SINCE.redisCutOver);
-      throw new ApiError(409, message, hint);
-    }
     switch (body.action) {
       case 'forward': {
         const master = text(body, 'sentinel');

@@ -1,5 +1,5 @@
 import { clientPlaces, countRefusal, RefusalLog, whenFilesRunShort } from '@lockstep/listener';
-import { every, LockstepError, SINCE } from '@lockstep/model';
+import { every, LockstepError } from '@lockstep/model';
 import type { StateView } from '@lockstep/state-machine';
 import { encodeAuth, gateOf, tenantsOf } from '@lockstep/tenants';
 import type { Closable } from '../member/shutdown.ts';
@@ -57,7 +57,7 @@ export function startAuthentication(
   const timer = setInterval(() => {
     const { state } = replica;
     if (!gate.requiresLogin || tenantsOf(state).settings.auth !== 'unset') clearInterval(timer);
-    else if (replica.status().role === 'leader' && state.featureLevel >= SINCE.tenants) {
+    else if (replica.status().role === 'leader') {
       replica.submit(encodeAuth('seed'));
     }
   }, SEED_CHECK_MS);

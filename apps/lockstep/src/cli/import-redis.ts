@@ -136,9 +136,8 @@ async function run(address: string, flags: ImportFlags, command: Command): Promi
     password,
     sentinel: flags.sourceSentinel,
     sentinelPassword: flags.sourceSentinelPassword,
-    // A member of 0.4.0 takes one value, and refuses a list.
-    db: db.length > 1 ? db : db[0],
-    match: match.length > 1 ? match : match[0],
+    db,
+    match,
     force: flags.force,
     keepWritable: flags.keepWritable,
     acceptRisks: flags.acceptRisks === true,

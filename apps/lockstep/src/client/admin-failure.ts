@@ -43,7 +43,7 @@ export class AdminFailure extends Error {
   }
 }
 
-export const TOO_OLD = 'this member is too old for this command; upgrade it';
+const TOO_OLD = 'this member is too old for this command; upgrade it';
 const NOT_ADMIN = 'this is not a Lockstep admin port (the default is 7070)';
 
 export const wrongPort = (address: string): AdminFailure =>

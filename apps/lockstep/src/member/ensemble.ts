@@ -1,4 +1,3 @@
-import { SINCE } from '@lockstep/model';
 import type { Replica } from '@lockstep/replica';
 import { encodePeerAddressHint, type MemberRecord } from '@lockstep/state-machine';
 import type { Logger } from 'pino';
@@ -21,7 +20,7 @@ export function hintPeerAddresses(replica: Replica, { members }: InitialCluster)
   };
   const timer = setInterval(() => {
     const { state, inContact, serving } = replica;
-    if (!inContact || !serving || pending > 0 || state.featureLevel < SINCE.observers) return;
+    if (!inContact || !serving || pending > 0) return;
     const records = state.members();
     const unknown = records.filter(({ peerAddress }) => peerAddress === '');
     if (unknown.length === 0) clearInterval(timer);

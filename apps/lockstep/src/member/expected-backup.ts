@@ -1,7 +1,6 @@
 // `--backup-to` is a setting of each member, so it gets lost when all members are replaced. A
 // cluster option remembers that there was a backup.
 import type { Alarm } from '@lockstep/admin/api';
-import { SINCE } from '@lockstep/model';
 import type { Replica } from '@lockstep/replica';
 import { BACKUP_EXPECTED_OPTION, encodeSetOption } from '@lockstep/state-machine';
 
@@ -19,7 +18,7 @@ export function expectedBackupCheck(
     isDue = true;
   };
   function announce(): Alarm[] {
-    if (!isDue || replica.state.featureLevel < SINCE.expectedBackup) return [];
+    if (!isDue) return [];
     isDue = false;
     if (isExpected()) return [];
     replica.submit(encodeSetOption(BACKUP_EXPECTED_OPTION.name, true), {

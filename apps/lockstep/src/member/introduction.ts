@@ -28,7 +28,7 @@ export interface DescribedMember {
   readonly learner: boolean;
   /** The directory's UUID; '' until the member's first hello. */
   readonly dataDirectory: string;
-  /** As of its last hello. Releases up to 0.2.0 do not report it. */
+  /** As of its last hello. */
   readonly incarnation?: number;
 }
 

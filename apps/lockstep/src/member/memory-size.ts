@@ -1,14 +1,13 @@
 import { totalmem } from 'node:os';
 import { getHeapStatistics } from 'node:v8';
 import { resourceLimits } from 'node:worker_threads';
-import { SINCE } from '@lockstep/model';
 import { cgroupMemoryBytes } from './cgroup-memory.ts';
 
 export const MIB = 1024 * 1024;
 
 /** The rest is for what lies outside the heap: log entries, LevelDB, sockets, the page cache. */
 const HEAP_SHARE = 6 / 7;
-/** The heap's share in a small container, and in release 0.3.0. */
+/** The heap's share in a small container. */
 const HEAP_SHARE_MIN = 0.5;
 /** The memory that a heap above the minimum share must leave outside it. */
 const OUTSIDE_HEAP_BYTES = 256 * MIB;
@@ -96,10 +95,9 @@ function heapRoomBytes(totalBytes: number, share: number): number {
 }
 
 /** How much state, by the state machine's estimate, a member can hold safely. */
-export function dataLimitBytes(facts: MemoryFacts, featureLevel: number): number {
+export function dataLimitBytes(facts: MemoryFacts): number {
   const { totalBytes, heapBytes, isExplicit } = facts;
-  const share = featureLevel >= SINCE.largeHeap ? HEAP_SHARE : HEAP_SHARE_MIN;
-  const available = heapRoomBytes(totalBytes, isExplicit ? 1 : share);
+  const available = heapRoomBytes(totalBytes, isExplicit ? 1 : HEAP_SHARE);
   const bytes = (Math.min(heapBytes, available) - HEAP_WITHOUT_DATA_BYTES) * DATA_SHARE;
   return Math.max(DATA_BYTES_MIN, Math.floor(bytes / MIB) * MIB);
 }

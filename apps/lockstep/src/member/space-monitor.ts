@@ -1,5 +1,5 @@
 import type { Clock, Timer } from '@lockstep/model';
-import { every, formatBytes, SINCE } from '@lockstep/model';
+import { every, formatBytes } from '@lockstep/model';
 import type { Replica } from '@lockstep/replica';
 import { encodeSetMemoryLimit, QUOTA_OPTION } from '@lockstep/state-machine';
 import type { Logger } from 'pino';
@@ -10,30 +10,24 @@ const CHECK_MS = 250;
 /** A store at its limit may fill and free constantly, so changes are logged at most this often. */
 const CHECKS_BETWEEN_LINES = 8;
 
-/** This member's memory limit for data at a feature level; 0 is none. */
-export type MemoryLimit = (featureLevel: number) => number;
-
-export function memoryLimitOf(settings: Settings, log: Logger): MemoryLimit {
+/** This member's memory limit for data; 0 is none. */
+export function memoryLimitOf(settings: Settings, log: Logger): number {
   const facts = readMemoryFacts();
   const given = Number(settings['memory-limit-bytes']);
-  const limitAt: MemoryLimit = (level) =>
-    given === 0 ? dataLimitBytes(facts, level) : Math.max(0, given);
-  const [limit, lower] = [limitAt(SINCE.largeHeap), limitAt(SINCE.largeHeap - 1)];
-  const until =
-    lower < limit ? ` (${formatBytes(lower)} below feature level ${SINCE.largeHeap})` : '';
+  const limit = given === 0 ? dataLimitBytes(facts) : Math.max(0, given);
   log.info(
     `Memory: ${formatBytes(facts.totalBytes)} in all, ` +
       `heap limit ${formatBytes(facts.heapBytes)}, ` +
-      `limit for data ${limit === 0 ? 'none' : formatBytes(limit)}${until}.`,
+      `limit for data ${limit === 0 ? 'none' : formatBytes(limit)}.`,
   );
-  return limitAt;
+  return limit;
 }
 
 /** Publishes this member's memory limit, and logs when memory, quota or disk run out. */
 export class SpaceMonitor {
   readonly #replica: Replica;
   readonly #log: Pick<Logger, 'info' | 'warn' | 'error'>;
-  readonly #limitAt: MemoryLimit;
+  readonly #limitBytes: number;
   readonly #timer: Timer;
   #isPublishing = false;
   #isDiskFull = false;
@@ -45,11 +39,11 @@ export class SpaceMonitor {
     replica: Replica,
     clock: Clock,
     log: Pick<Logger, 'info' | 'warn' | 'error'>,
-    limitAt: MemoryLimit,
+    limitBytes: number,
   ) {
     this.#replica = replica;
     this.#log = log;
-    this.#limitAt = limitAt;
+    this.#limitBytes = limitBytes;
     this.#check();
     this.#timer = every(clock, CHECK_MS, () => this.#check());
   }
@@ -57,10 +51,6 @@ export class SpaceMonitor {
   close(done: () => void): void {
     this.#timer.cancel();
     done();
-  }
-
-  get #limitBytes(): number {
-    return this.#limitAt(this.#replica.state.featureLevel);
   }
 
   #check(): void {
@@ -72,7 +62,7 @@ export class SpaceMonitor {
 
   #publish(): void {
     const { state, member, inContact } = this.#replica;
-    if (this.#isPublishing || !inContact || state.featureLevel < SINCE.memoryLimit) return;
+    if (this.#isPublishing || !inContact) return;
     const own = state.members().find(({ id }) => id === member);
     if (own === undefined || (own.memoryLimitBytes ?? 0) === this.#limitBytes) return;
     this.#isPublishing = true;
@@ -123,18 +113,14 @@ export class SpaceMonitor {
 
   /** Apply does not enforce the limit of a learner, nor any limit during an upgrade. */
   #reportUnprotected(): void {
-    const { memoryBytes = 0, outOfSpace, featureLevel, liveBytes } = this.#replica.state;
+    const { memoryBytes = 0, outOfSpace } = this.#replica.state;
     const limit = this.#limitBytes;
     if (limit === 0 || memoryBytes < 0.9 * limit) this.#isUnprotected = false;
     if (this.#isUnprotected || limit === 0 || memoryBytes < 1.1 * limit || outOfSpace) return;
     this.#isUnprotected = true;
-    const remedy =
-      featureLevel < SINCE.memoryLimit
-        ? `Finish upgrading all members, or set the option ${QUOTA_OPTION.name} to ${liveBytes}.`
-        : 'Restart it with more memory.';
     this.#log.warn(
       `The data exceeds this member's memory limit of ${formatBytes(limit)}, and writes are not ` +
-        `refused for it. ${remedy}`,
+        'refused for it. Restart it with more memory.',
     );
   }
 }

@@ -1,5 +1,5 @@
 import { autoCompactionPeriod, autoCompactionRevisions } from '@lockstep/adapter-etcd';
-import { type Clock, LockstepError, SINCE, type Timer } from '@lockstep/model';
+import { type Clock, LockstepError, type Timer } from '@lockstep/model';
 import type { Replica } from '@lockstep/replica';
 import { encodeSeedOption, type OptionSetting, QUOTA_OPTION } from '@lockstep/state-machine';
 import { parseDuration } from './option-value.ts';
@@ -57,9 +57,7 @@ export class OptionSeeding {
     const { state } = this.#replica;
     const open = state.options().filter((row) => !row.isSet && this.#seeds.has(row.option.name));
     if (open.length === 0) return;
-    const isTime =
-      this.#replica.status().role === 'leader' && state.featureLevel >= SINCE.optionSeeds;
-    if (isTime) this.#set(open);
+    if (this.#replica.status().role === 'leader') this.#set(open);
     this.#timer = this.#clock.setTimer(CHECK_MS, () => this.#check());
   }
 

@@ -1,4 +1,4 @@
-import { LockstepError } from '@lockstep/model';
+import { FEATURE_LEVEL_FLOOR, LockstepError } from '@lockstep/model';
 import { ETCD_NAMES, etcdVariableOf, ownName } from './etcd-flags.ts';
 import { applyEtcdMeanings, DEPENDENT_NAMES } from './etcd-meanings.ts';
 import {
@@ -90,6 +90,7 @@ export function resolveSettings(
   }
   applyEtcdMeanings({ settings: settings as Record<OptionName, string>, origins, find, say });
   checkTiming(settings as Settings);
+  checkHeldLevel(settings as Settings);
   checkSentinel(settings as Settings);
   return settings as Settings;
 }
@@ -159,6 +160,14 @@ function checkTiming(settings: Settings): void {
   if ((parseDuration(election) ?? 0) >= leastMs) return;
   const why = `accepts at least ${leastMs}ms with --heartbeat-interval ${heartbeat}`;
   throw new LockstepError('INVALID_OPTION', '--election-timeout', `'${election}'`, why);
+}
+
+function checkHeldLevel({ 'max-feature-level': held }: Settings): void {
+  if (Number(held) === 0 || Number(held) >= FEATURE_LEVEL_FLOOR) return;
+  const why =
+    `this release serves from level ${FEATURE_LEVEL_FLOOR} on; if the cluster is below that, ` +
+    'stop all members and start them without the flag (docs/operations/upgrade.md)';
+  throw new LockstepError('INVALID_OPTION', '--max-feature-level', `'${held}'`, why);
 }
 
 /** A Sentinel only directs clients to a Redis port, so one must be open. */

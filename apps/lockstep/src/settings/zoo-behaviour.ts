@@ -11,8 +11,6 @@ const TICK_MS = 3000;
 
 /** A multi of this size has 300,000 operations, and stalls every member for seconds. */
 export const FRAME_BYTES_MAX: number = 16 * 1024 * 1024;
-/** The limit below `SINCE.zookeeperLargeFrames`. */
-const OLD_FRAME_BYTES_MAX = 4_000_000;
 
 export function serverOptions(file: JavaProperties): Partial<ZookeeperServerOptions> {
   const words = file
@@ -32,8 +30,7 @@ export function serverOptions(file: JavaProperties): Partial<ZookeeperServerOpti
     outstandingMax: outstandingMax(file),
     throttledWaitMs: file.systemNumber('throttled_op_wait_time'),
     reapIntervalMs: file.systemNumber('znode.container.checkIntervalMs'),
-    frameBytesMax: frameBytesMax && Math.min(frameBytesMax, OLD_FRAME_BYTES_MAX),
-    largeFrameBytesMax: frameBytesMax && Math.min(frameBytesMax, FRAME_BYTES_MAX),
+    frameBytesMax: frameBytesMax && Math.min(frameBytesMax, FRAME_BYTES_MAX),
     words: words && new Set(words.includes('*') ? FOUR_LETTER_WORDS : words),
     reconfigEnabled: file.flag('reconfigEnabled'),
     readOnlyMode: file.flag('readonlymode.enabled'),

@@ -200,7 +200,7 @@ class Session:
             return self._use_gateway()
         elif self.is_open or (message.is_transient and message.code != UNIMPLEMENTED):
             return self.fail(message)
-        else:  # etcd, and Lockstep before 0.7, have no pipeline.
+        else:  # etcd has no pipeline.
             self._pipeline = 0
         self.is_open = True
         self._wake_waiting()

@@ -1,4 +1,4 @@
-import { NO_LEASE, SINCE, utf8Text } from '@lockstep/model';
+import { NO_LEASE, utf8Text } from '@lockstep/model';
 import type { KeyStore, LeaseName } from '@lockstep/replica';
 import type { Lease } from '@lockstep/state-machine';
 import { encodeTxn, NEVER_OUTDATED } from '../procedures/txn.ts';
@@ -36,9 +36,6 @@ export const consulKeyStore: KeyStore = {
 
   /** As with any put in Consul, a held key stays held. Its flags stay too. */
   encode(state, { key, value, ifRevision: index }) {
-    if (state.featureLevel < SINCE.consul) {
-      return { refused: `Consul keys need feature level ${SINCE.consul}` };
-    }
     if (key === '' || key.length > KEY_BYTES_MAX) {
       return { refused: `a Consul key has 1 to ${KEY_BYTES_MAX} bytes` };
     }

@@ -1,4 +1,4 @@
-// Frozen: late transactions below SINCE.overtaking, where the leader does not mark them.
+// Frozen: late transactions from below SINCE.overtaking, where the leader did not mark them.
 
 import type { ClusterTimeMs, Term } from '@lockstep/model';
 import type { Transaction } from '@lockstep/state-machine';

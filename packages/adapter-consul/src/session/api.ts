@@ -1,15 +1,14 @@
-import { type ByteString, countWork, LockstepError, SINCE, WORK } from '@lockstep/model';
+import { type ByteString, countWork, WORK } from '@lockstep/model';
 import type { Replica } from '@lockstep/replica';
-import { levelError } from '@lockstep/state-machine';
 import { BlockingQueries, type Ports } from '../local/blocking-queries.ts';
 import { sharedSessionsOf } from '../local/shared-sessions.ts';
 import { TurnRequests } from '../local/turn-requests.ts';
 import { type Call, type Reply, textReply } from '../wire/call.ts';
-import { failureReply, notServed, PERMISSION_DENIED, RequestError } from '../wire/errors.ts';
+import { notServed, PERMISSION_DENIED, RequestError } from '../wire/errors.ts';
 import { refusalOfScope } from '../wire/scope.ts';
 import { canonicalId, malformedId } from '../wire/session-id.ts';
 import { getDatacenters, getLeader, getPeers, getSelf } from './cluster.ts';
-import { type Context, needsLevel, tenantFor } from './context.ts';
+import { type Context, tenantFor } from './context.ts';
 import { deleteKv, getKv, putKv } from './kv.ts';
 import { SERVICE_ROUTES } from './services/routes.ts';
 import {
@@ -30,10 +29,6 @@ interface Route {
   /** A path with a final slash matches as a prefix. */
   readonly path: string;
   readonly methods: Readonly<Record<string, Endpoint>>;
-  /** The route uses no keys or sessions, so it works at any feature level. */
-  readonly isStatus?: true;
-  /** The feature level that the route needs. Default: that of keys and sessions. */
-  readonly since?: number;
   /** The path ends with a session's id. */
   readonly takesSessionId?: true;
   /** The route is cheap and must never wait for the scheduler. */
@@ -54,10 +49,10 @@ export const ROUTES: readonly Route[] = [
   { path: '/v1/session/info/', methods: { GET: getSession }, takesSessionId: true },
   { path: '/v1/session/list', methods: { GET: listSessions } },
   { path: '/v1/session/node/', methods: { GET: listNodeSessions } },
-  { path: '/v1/status/leader', methods: { GET: getLeader }, isStatus: true },
-  { path: '/v1/status/peers', methods: { GET: getPeers }, isStatus: true },
-  { path: '/v1/agent/self', methods: { GET: getSelf }, isStatus: true },
-  { path: '/v1/catalog/datacenters', methods: { GET: getDatacenters }, isStatus: true },
+  { path: '/v1/status/leader', methods: { GET: getLeader } },
+  { path: '/v1/status/peers', methods: { GET: getPeers } },
+  { path: '/v1/agent/self', methods: { GET: getSelf } },
+  { path: '/v1/catalog/datacenters', methods: { GET: getDatacenters } },
   ...SERVICE_ROUTES,
 ];
 
@@ -77,10 +72,6 @@ const NOT_SERVED = new Map([
   ['query', 'Service discovery'],
   ['snapshot', "Consul's snapshot format (see `lockstep snapshot`)"],
 ]);
-
-/** A new cluster reaches its feature level moments after it begins to serve. */
-const LEVEL_WAITS = 20;
-const LEVEL_WAIT_MS = 100;
 
 export interface ConsulApiOptions extends Ports {
   readonly replica: Replica;
@@ -133,7 +124,7 @@ export class ConsulApi {
     if (route === undefined) call.reply(unrouted(call));
     else if (!Object.hasOwn(route.methods, method)) call.reply(wrongMethod(route, method));
     else if (refusal !== undefined) call.reply(refusal);
-    else this.#run(route, call, LEVEL_WAITS);
+    else this.#run(route, call);
   }
 
   #dispatch({ path, methods, takesSessionId }: Route, call: Call): void {
@@ -152,28 +143,13 @@ export class ConsulApi {
     methods[call.method]!(context, call, rest);
   }
 
-  #run(route: Route, call: Call, waits: number): void {
-    const { replica, ports } = this.#context;
-    const { featureLevel } = replica.state;
-    const { since = SINCE.consul } = route;
-    if (route.isStatus || featureLevel >= since) {
-      try {
-        this.#dispatch(route, call);
-      } catch (error) {
-        if (!(error instanceof RequestError)) throw error;
-        call.reply(error.reply);
-      }
-    } else if (featureLevel >= SINCE.consul) {
-      call.reply(
-        textReply(501, `This endpoint is not supported yet: ${needsLevel(this.#context, since)}`),
-      );
-    } else if (waits > 0) {
-      ports.clock.setTimer(LEVEL_WAIT_MS, () => {
-        if (call.isAbandoned) return;
-        this.queries.flowOf(call).run(() => this.#run(route, call, waits - 1));
-      });
-    } else if (!replica.inContact) call.reply(failureReply(new LockstepError('NO_LEADER')));
-    else call.reply(failureReply(levelError(replica.state, since)));
+  #run(route: Route, call: Call): void {
+    try {
+      this.#dispatch(route, call);
+    } catch (error) {
+      if (!(error instanceof RequestError)) throw error;
+      call.reply(error.reply);
+    }
   }
 }
 

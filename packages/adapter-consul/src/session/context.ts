@@ -1,7 +1,6 @@
 import type { ByteString } from '@lockstep/model';
 import { SINCE } from '@lockstep/model';
 import type { Replica } from '@lockstep/replica';
-import { levelError } from '@lockstep/state-machine';
 import { type Tenant, tenantOf } from '@lockstep/tenants';
 import type { BlockingQueries, Ports } from '../local/blocking-queries.ts';
 import type { SharedSessions } from '../local/shared-sessions.ts';
@@ -38,10 +37,5 @@ export const ownId = (context: Context, call: Call, id: ByteString): ByteString 
 /** The tenant's present rights. Undefined if the call is no tenant's. */
 export const tenantFor = ({ replica }: Context, { principal }: Call): Tenant | undefined =>
   principal === undefined ? undefined : tenantOf(replica.state, principal);
-
-export function needsLevel({ replica }: Context, level: number): string {
-  const { message, hint } = levelError(replica.state, level);
-  return `${message}; ${hint}`;
-}
 
 export const hostOf = ({ flow }: Call): string => flow?.client.connection.host ?? '';

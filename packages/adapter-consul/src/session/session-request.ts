@@ -20,8 +20,6 @@ export interface SessionRules {
   readonly node: string;
   readonly members: readonly string[];
   readonly ttlMinMs: number;
-  /** Why the cluster has no checks yet. Undefined if it has. */
-  readonly noChecks?: string | undefined;
 }
 
 /** The body of `session/create`. Throws RequestError. */
@@ -35,7 +33,7 @@ export function parseNewSession(body: Uint8Array, rules: SessionRules): Omit<New
 }
 
 function newSession(fields: JsonFields, rules: SessionRules): Omit<NewSession, 'id'> {
-  const { members, ttlMinMs, noChecks } = rules;
+  const { members, ttlMinMs } = rules;
   const name = fields.text('Name') ?? '';
   const node = fields.text('Node') ?? rules.node;
   const ttl = fields.text('TTL') ?? '';
@@ -49,13 +47,10 @@ function newSession(fields: JsonFields, rules: SessionRules): Omit<NewSession, '
   if (node !== rules.node && !members.includes(memberOf(node)))
     throw new RequestError(500, 'Missing node registration');
   const checks = ids.filter((check) => check !== HEALTH_CHECK);
-  if (noChecks !== undefined && checks.length > 0) {
-    throw new RequestError(500, `Missing check '${checks[0]}' registration: ${noChecks}`);
-  }
   if (ids.length > CHECKS_MAX)
     throw new RequestError(400, `A session has at most ${CHECKS_MAX} checks.`);
   const hasHealthCheck = ids.includes(HEALTH_CHECK);
-  const isPlain = noChecks !== undefined || shown === plainCheckLists(hasHealthCheck);
+  const isPlain = shown === plainCheckLists(hasHealthCheck);
   const session = {
     name: bytesOf(name),
     node: bytesOf(node),

@@ -1,4 +1,4 @@
-import { type ByteString, changesMs, NO_LEASE, type Random, SINCE } from '@lockstep/model';
+import { type ByteString, changesMs, NO_LEASE, type Random } from '@lockstep/model';
 import type { LiveRecord, StateReader, StateView } from '@lockstep/state-machine';
 import { isInherited } from '@lockstep/state-machine';
 import type { Listing } from '../local/prefix-scans.ts';
@@ -16,7 +16,7 @@ import { type Call, jsonReply, listReply, type Reply, TRUE, textReply } from '..
 import { failureReply, NO_SPACE, RequestError } from '../wire/errors.ts';
 import { jsonArray, jsonString, textOf } from '../wire/json.ts';
 import { readOptionsOf } from '../wire/read-options.ts';
-import { type Context, hostOf, needsLevel, originOf, ownId, tenantFor } from './context.ts';
+import { type Context, hostOf, originOf, ownId, tenantFor } from './context.ts';
 import { parseNewSession, plainCheckLists } from './session-request.ts';
 import { submit } from './submit.ts';
 
@@ -80,9 +80,7 @@ export function createSession(context: Context, call: Call): void {
   const { node } = originOf(context, call);
   const members = replica.state.members().map(({ name }) => name);
   const id = newId(ports.random);
-  const hasChecks = replica.state.featureLevel >= SINCE.consulServices;
-  const noChecks = hasChecks ? undefined : needsLevel(context, SINCE.consulServices);
-  const rules = { node, members, ttlMinMs: context.sessionTtlMinMs, noChecks };
+  const rules = { node, members, ttlMinMs: context.sessionTtlMinMs };
   const { checks = [], ...given } = parseNewSession(call.body, rules);
   const asked = { id, ...given, checks: checks.map((check) => ownId(context, call, check)) };
   const { name, ttl, checkLists = '' } = asked.session;

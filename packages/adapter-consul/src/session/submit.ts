@@ -1,5 +1,5 @@
 import type { LockstepError, Principal } from '@lockstep/model';
-import { changesMs, countWork, SINCE, WORK } from '@lockstep/model';
+import { changesMs, countWork, WORK } from '@lockstep/model';
 import type { Caller, CommandWaiter, Estimate } from '@lockstep/replica';
 import type { CommandOutcome } from '@lockstep/state-machine';
 import { keysAtMost } from '@lockstep/state-machine';
@@ -126,8 +126,7 @@ const OVERTAKEN = textReply(
   'The request was not applied: newer writes of its key kept overtaking it. Retry it.',
 );
 
-const triesMax = ({ replica }: Context): number =>
-  YIELDING_TRIES * (replica.state.featureLevel >= SINCE.consulTxnV2 ? 2 : 1);
+const TRIES_MAX = 2 * YIELDING_TRIES;
 
 /** `answer` runs right after the transaction, before the state changes again. */
 export function submitTxn(
@@ -146,16 +145,14 @@ export function submitTxn(
     arrival,
     encode(principal) {
       const { state } = context.replica;
-      const { time, appliedTerm: term, featureLevel } = state;
       // A client that left while its call waited here may have acquired the key again.
       const revision = (call.isAbandoned && call.revision) || state.revision;
-      const isTimed = featureLevel < SINCE.overtaking;
-      const seen = { revision, time: isTimed ? time : Number.POSITIVE_INFINITY, term };
+      const seen = { revision, time: Number.POSITIVE_INFINITY, term: state.appliedTerm };
       return encodeTxn({ seen, operations, insists: insists && !call.isAbandoned }, principal);
     },
     applied(result) {
       if (result !== 'outdated') call.reply(answer(result));
-      else if (tries < triesMax(context) && !call.isAbandoned)
+      else if (tries < TRIES_MAX && !call.isAbandoned)
         submitTxn(context, call, operations, answer, tries + 1, arrival);
       else call.reply(OVERTAKEN);
     },

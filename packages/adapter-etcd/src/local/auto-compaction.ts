@@ -59,7 +59,7 @@ export class AutoCompaction implements CommandWaiter {
     const revision = Math.max(old, Math.min(pastGrace, this.#beyondCount()));
     if (revision <= state.compactedRevision(ETCD)) return;
     this.#proposed = true;
-    this.#replica.submit(encodeAutoCompact(revision, state.featureLevel), this);
+    this.#replica.submit(encodeAutoCompact(revision), this);
   }
 
   /** The newest revision that a compaction by count may reach. */

@@ -13,7 +13,7 @@ export interface LateWaiter extends CommandWaiter, Pick<Caller, 'appliedLate'> {
 export class CallWaiter implements Write, Caller, CommandWaiter {
   readonly call: Call;
   readonly kind: string;
-  readonly takesNothing: boolean;
+  readonly #isRelease: boolean;
   estimate: (() => Estimate) | undefined;
   arrival: Caller['arrival'];
   next: Write | undefined;
@@ -22,10 +22,10 @@ export class CallWaiter implements Write, Caller, CommandWaiter {
   #refused!: Done<never>;
   #isDeferred = false;
 
-  constructor(call: Call, kind: string, takesNothing: boolean) {
+  constructor(call: Call, kind: string, isRelease: boolean) {
     this.call = call;
     this.kind = kind;
-    this.takesNothing = takesNothing;
+    this.#isRelease = isRelease;
   }
 
   encoded(command: Uint8Array, waiter: LateWaiter, refused: Done<never>, deferred: boolean): void {
@@ -41,7 +41,7 @@ export class CallWaiter implements Write, Caller, CommandWaiter {
 
   start(flow: Flow): void {
     // A release is still wanted. Other cancelled writes only add to an overload.
-    if (this.call.cancelled && !this.takesNothing) {
+    if (this.call.cancelled && !this.#isRelease) {
       countLate('withdrawn');
       this.#refused(CANCELLED);
       return;

@@ -33,8 +33,7 @@ export const compactProcedure: Procedure<number, CompactResult | Failure> = {
     if (refusal !== undefined) return failure(refusal);
     if (revision > tx.revision) return failure('FUTURE_REVISION');
     const compacted = tx.compactedRevision(ETCD);
-    const isNothing = revision === 0 && compacted === 0;
-    if (isNothing && tx.featureLevel >= SINCE.etcdCompactZero) return { kind: 'compact' };
+    if (revision === 0 && compacted === 0) return { kind: 'compact' };
     if (revision <= compacted) {
       probe('compaction of what is compacted');
       return failure('COMPACTED');
@@ -57,8 +56,7 @@ export const autoCompactProcedure: typeof compactProcedure = {
   },
 };
 
-export function encodeAutoCompact(revision: number, featureLevel: number): Uint8Array {
-  if (featureLevel < SINCE.quietWatchers) return encodeMemberCompact(revision);
+export function encodeAutoCompact(revision: number): Uint8Array {
   const { id, version } = autoCompactProcedure;
   return writeCommandHead(new BinaryWriter(16), id, version, MEMBER).f64(revision).take();
 }

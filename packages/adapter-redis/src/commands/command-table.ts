@@ -117,7 +117,6 @@ function withAllFields(spec: SessionCommand): SessionCommand {
     categories: spec.categories,
     tenants: spec.tenants,
     bridged: spec.bridged,
-    takesNothing: spec.takesNothing,
     removal: spec.removal,
     summary: spec.summary,
     run: spec.run,

@@ -36,8 +36,7 @@ function get(session: ClientSession, argv: readonly ByteString[]): Reply {
     const option = optionOf(name, state);
     if (option !== undefined) all.set(name, String(state.option(option)));
   }
-  if (state.featureLevel >= SINCE.largeRequests)
-    all.set('proto-max-bulk-len', `${valueBytesMax(state)}`);
+  all.set('proto-max-bulk-len', `${valueBytesMax(state)}`);
   // The rules of lock delays have other tenants' prefixes.
   if (session.tenant !== undefined) all.delete('lock-delay');
   const patterns = argv.slice(2).map((pattern) => pattern.toLowerCase());

@@ -125,7 +125,6 @@ const UPDATED = oneKey('RW update');
 function expireSpec(name: string, unit: ExpiryUnit, summary: string): CommandSpec {
   return write(name, -3, WRITE_FAST, UPDATED, summary, expire(unit, name), {
     ...FOR_LOCKS,
-    takesNothing: unit === 'EX' || unit === 'PX',
     accessOf: (argv) => (revealsValue(argv) ? 'RW access update' : 'RW update'),
     checksOwner: requiresValue,
   });

@@ -142,10 +142,7 @@ const { read, write } = family(['hash'], SINCE.redisCollections);
 const HOLDS: Effects = { ...FOR_LOCKS, bridged: { served: 'hash' } };
 
 export const hashCommands: readonly CommandSpec[] = [
-  write('hset', -4, GROW_FAST, oneKey('RW update'), 'Sets fields of a hash.', hset, {
-    ...HOLDS,
-    takesNothing: true,
-  }),
+  write('hset', -4, GROW_FAST, oneKey('RW update'), 'Sets fields of a hash.', hset, HOLDS),
   write(
     'hmset',
     -4,
@@ -180,7 +177,6 @@ export const hashCommands: readonly CommandSpec[] = [
   }),
   write('hdel', -3, WRITE_FAST, oneKey('RW delete'), 'Removes fields.', hdel, {
     ...FOR_LOCKS,
-    takesNothing: true,
     removal: ownerAfterKey,
   }),
   write(
@@ -190,7 +186,7 @@ export const hashCommands: readonly CommandSpec[] = [
     oneKey('RW access update'),
     'Adds to an integer in a field.',
     hincrby,
-    { ...HOLDS, takesNothing: true },
+    HOLDS,
   ),
   write(
     'hincrbyfloat',
@@ -199,7 +195,7 @@ export const hashCommands: readonly CommandSpec[] = [
     oneKey('RW access update'),
     'Adds to a number in a field.',
     hincrbyfloat,
-    { bridged: { refused: 'Hash' }, takesNothing: true, removal: undefined },
+    { bridged: { refused: 'Hash' }, removal: undefined },
   ),
   read('hkeys', 2, READ, oneKey('RO access'), 'Lists the names of the fields.', list(nameOf)),
   read('hvals', 2, READ, oneKey('RO access'), 'Lists the values of the fields.', list(textIn)),

@@ -142,7 +142,6 @@ export const increxCommand: CommandSpec = {
   ...oneKey('RW access update'),
   categories: ['string'],
   bridged: { refused: 'Counter' },
-  takesNothing: true,
   removal: undefined,
   summary: 'Adds to a number within bounds and sets its expiry.',
   run: increx,

@@ -140,13 +140,7 @@ function copy(execution: Execution, argv: readonly ByteString[]): Reply {
   if (!replace && execution.reader.get(keyspaceOf(db), target) !== undefined) return 0;
   storeAt(execution, db, target, record, duplicate(execution, record.value, db));
   const tx = writing(execution);
-  notifyKeyspace(
-    tx,
-    tx.featureLevel >= SINCE.redisEvents ? db : execution.db,
-    'g',
-    'copy_to',
-    target,
-  );
+  notifyKeyspace(tx, db, 'g', 'copy_to', target);
   return 1;
 }
 
@@ -163,7 +157,7 @@ function moveToDatabase(execution: Execution, argv: readonly ByteString[]): Repl
   dropElements(tx, execution.db, record.value);
   tx.delete(keyspaceOf(execution.db), key);
   execution.notify('g', 'move_from', key);
-  if (tx.featureLevel >= SINCE.redisEvents) notifyKeyspace(tx, db, 'g', 'move_to', key);
+  notifyKeyspace(tx, db, 'g', 'move_to', key);
   return 1;
 }
 
@@ -258,8 +252,7 @@ function flushall(execution: Execution, argv: readonly ByteString[]): Reply {
     if (execution.reader.size(keyspaceOf(db)) > 0) clear(execution, db);
   }
   const tx = writing(execution);
-  if (tx.featureLevel >= SINCE.redisEvents)
-    tx.emit(REDIS_PROTOCOL, { kind: 'flushed' } satisfies FlushedEvent);
+  tx.emit(REDIS_PROTOCOL, { kind: 'flushed' } satisfies FlushedEvent);
   return OK;
 }
 
@@ -279,10 +272,9 @@ function noFrequency(execution: Execution, argv: readonly ByteString[]): Reply {
 
 const { read, write } = family(['keyspace']);
 const DANGEROUS = { categories: ['keyspace', 'dangerous'] } as const;
-const DELETES: Effects = { ...FOR_LOCKS, takesNothing: true };
+const DELETES: Effects = FOR_LOCKS;
 const RENAMES: Effects = {
   bridged: { movesTo: (argv) => [argv[2]!] },
-  takesNothing: false,
   removal: (argv, { key }) => (argv[1] === key ? 'rename' : undefined),
 };
 

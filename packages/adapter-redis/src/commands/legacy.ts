@@ -5,14 +5,14 @@ import type { SessionCommand } from '../local/client-session.ts';
 import { CommandError, NOT_A_FLOAT } from '../wire/errors.ts';
 import { formatFloat, parseDecimal } from '../wire/float.ts';
 
-/** Commands added after the first release that have no `level`, as they never enter the log. */
+/** Commands added after level 1 that have no `level`, as they never enter the log. */
 const LATER: ReadonlySet<string> = new Set([
   ...['acl', 'function', 'latency', 'memory', 'monitor', 'sentinel', 'slowlog', 'lock|history'],
   ...['client|caching', 'client|fence', 'client|fencing', 'client|pause', 'client|tracking'],
   ...['client|trackinginfo', 'client|unpause', 'command|getkeysandflags'],
 ]);
 
-/** The commands as members of the first release know them. */
+/** The commands as level 1 knows them. */
 export function ofFirstRelease(
   table: ReadonlyMap<string, SessionCommand>,
 ): ReadonlyMap<string, SessionCommand> {

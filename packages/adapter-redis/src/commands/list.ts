@@ -262,7 +262,7 @@ export function lmoveEnds(argv: readonly ByteString[]): readonly [End, End] {
 }
 
 const { read, write } = family(['list'], SINCE.redisCollections);
-const ADDS: Effects = { ...NOT_FOR_LOCKS, takesNothing: true };
+const ADDS: Effects = NOT_FOR_LOCKS;
 
 export const listCommands: readonly CommandSpec[] = [
   write(
@@ -340,7 +340,6 @@ export const listCommands: readonly CommandSpec[] = [
   ),
   write('lrem', 4, WRITE, oneKey('RW delete'), 'Removes items by their text.', lrem, {
     ...NOT_FOR_LOCKS,
-    takesNothing: true,
     trims: true,
   }),
   read('lpos', -3, READ, oneKey('RO access'), 'Finds items by their text.', lpos),

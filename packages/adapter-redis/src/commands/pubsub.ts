@@ -195,7 +195,6 @@ function publishing(name: string, sharded: boolean, summary: string): SessionCom
     flags: ['pubsub', 'loading', 'stale', 'fast', 'may_replicate'],
     ...noKeys('channels'),
     categories: [],
-    takesNothing: !sharded,
     summary,
     run: publish(sharded),
     completed: receivers(sharded),

@@ -27,12 +27,11 @@ export const SUBCOMMAND_KEY: KeyPositions = [2, 2, 1];
 export type Keys = Pick<CommandSpec, 'keys' | 'access' | 'tenants' | 'keysOf' | 'search'>;
 
 /** What a write means for locks. */
-export type Effects = Pick<CommandSpec, 'bridged' | 'takesNothing' | 'removal'>;
+export type Effects = Pick<CommandSpec, 'bridged' | 'removal'>;
 
 /** For a write that no lock library uses. It is refused on a bridged key. */
 export const NOT_FOR_LOCKS: Effects = {
   bridged: { refused: 'OtherType' },
-  takesNothing: false,
   removal: undefined,
 };
 

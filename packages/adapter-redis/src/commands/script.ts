@@ -81,7 +81,6 @@ function freeBytes(tx: Transaction, uses: ScriptUses, bytes: number): void {
 
 /** An EVAL_RO with a new script enters the log, since EVALSHA_RO may follow on any member. */
 function bringsScript(reader: StateReader, [, body = '']: readonly ByteString[]): boolean {
-  if (reader.featureLevel < SINCE.scriptRecency) return false;
   return body.length > DIGESTED_BYTES_MAX || reader.get(scriptKeyspace, sha1(body)) === undefined;
 }
 

@@ -218,14 +218,16 @@ function sintercard(execution: Execution, argv: readonly ByteString[]): Reply {
 const { read, write } = family(['set'], SINCE.redisCollections);
 
 export const setTypeCommands: readonly CommandSpec[] = [
-  write('sadd', -3, GROW_FAST, oneKey('RW insert'), 'Adds members to a set.', sadd, {
-    ...NOT_FOR_LOCKS,
-    takesNothing: true,
-  }),
-  write('srem', -3, WRITE_FAST, oneKey('RW delete'), 'Removes members of a set.', srem, {
-    ...NOT_FOR_LOCKS,
-    takesNothing: true,
-  }),
+  write('sadd', -3, GROW_FAST, oneKey('RW insert'), 'Adds members to a set.', sadd, NOT_FOR_LOCKS),
+  write(
+    'srem',
+    -3,
+    WRITE_FAST,
+    oneKey('RW delete'),
+    'Removes members of a set.',
+    srem,
+    NOT_FOR_LOCKS,
+  ),
   write(
     'smove',
     4,

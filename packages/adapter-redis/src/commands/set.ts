@@ -429,7 +429,6 @@ export const setCommands: readonly CommandSpec[] = [
     {
       ...FOR_LOCKS,
       categories: ['keyspace', 'string'],
-      takesNothing: true,
       removal: (argv) => (argv.length === 4 && isEquality(argv[2]!) ? 'release' : undefined),
     },
   ),
@@ -449,6 +448,6 @@ export const setCommands: readonly CommandSpec[] = [
     TAKEN,
     'Deletes a key if its value equals the one given.',
     delifeq,
-    { ...FOR_LOCKS, takesNothing: true, removal: ownerAfterKey },
+    { ...FOR_LOCKS, removal: ownerAfterKey },
   ),
 ];

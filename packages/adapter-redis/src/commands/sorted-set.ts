@@ -224,17 +224,18 @@ export const SORTED_SET_EDIT: Effects = { ...NOT_FOR_LOCKS, bridged: { refused: 
 export const sortedSetCommands: readonly CommandSpec[] = [
   write('zadd', -4, GROW_FAST, oneKey('RW update'), 'Adds members with their scores.', zadd, {
     bridged: { served: 'zset' },
-    takesNothing: true,
     removal: undefined,
   }),
-  write('zincrby', 4, GROW_FAST, oneKey('RW access update'), 'Adds to a score.', zincrby, {
-    ...SORTED_SET_EDIT,
-    takesNothing: true,
-  }),
-  write('zrem', -3, WRITE_FAST, oneKey('RW delete'), 'Removes members.', zrem, {
-    ...FOR_LOCKS,
-    takesNothing: true,
-  }),
+  write(
+    'zincrby',
+    4,
+    GROW_FAST,
+    oneKey('RW access update'),
+    'Adds to a score.',
+    zincrby,
+    SORTED_SET_EDIT,
+  ),
+  write('zrem', -3, WRITE_FAST, oneKey('RW delete'), 'Removes members.', zrem, FOR_LOCKS),
   read('zcard', 2, READ_FAST, oneKey('RO'), 'Counts the members.', (execution, argv) => {
     return sizeOf(getSorted(execution, argv[1]!));
   }),

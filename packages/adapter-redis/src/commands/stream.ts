@@ -209,7 +209,7 @@ function range(isReverse: boolean) {
 
 function xsetid(execution: Execution, argv: readonly ByteString[]): Reply {
   const lastId = parseId(argv[2]!);
-  const refusal = limitsCount(execution) && countRefusal(argv, execution.reader.featureLevel);
+  const refusal = limitsCount(execution) && countRefusal(argv);
   if (refusal) throw new CommandError(refusal);
   let added: number | undefined;
   let deletedId = LOWEST_ID;
@@ -307,10 +307,15 @@ const xinfo = container('xinfo', ['stream'], 'Looks into streams.', [
 ]);
 
 export const streamCommands: readonly CommandSpec[] = [
-  write('xadd', -5, GROW_FAST, oneKey('RW update'), 'Adds an entry to a stream.', xadd, {
-    ...NOT_FOR_LOCKS,
-    takesNothing: true,
-  }),
+  write(
+    'xadd',
+    -5,
+    GROW_FAST,
+    oneKey('RW update'),
+    'Adds an entry to a stream.',
+    xadd,
+    NOT_FOR_LOCKS,
+  ),
   write('xtrim', -4, WRITE, oneKey('RW delete'), 'Removes the oldest entries.', xtrim, {
     ...NOT_FOR_LOCKS,
     trims: true,

@@ -157,7 +157,7 @@ const { read, write } = family(['string']);
 const VALUE = oneKey('RO access');
 const COUNTER = oneKey('RW access update');
 const EDITS: Effects = { ...NOT_FOR_LOCKS, bridged: { refused: 'Edit' } };
-const COUNTS: Effects = { bridged: { refused: 'Counter' }, takesNothing: true, removal: undefined };
+const COUNTS: Effects = { bridged: { refused: 'Counter' }, removal: undefined };
 const pairs = (use: KeyUse): Keys => keysAt([1, -1, 2], use);
 
 const incr: DataCommand = (execution, argv) => increment(execution, argv[1]!, 1, 'incrby');

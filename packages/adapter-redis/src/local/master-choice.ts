@@ -1,6 +1,6 @@
 // Which member the Sentinel ports name. As in Redis, a healthy master stays: at each switch,
 // Redisson resends its unanswered commands, and an acquire that is applied twice is never released.
-import { type MemberId, NO_MEMBER, SINCE, utf8Bytes, utf8Text } from '@lockstep/model';
+import { type MemberId, NO_MEMBER, utf8Bytes, utf8Text } from '@lockstep/model';
 import type { ReplicaStatus } from '@lockstep/replica';
 import { ELECTION_TIMEOUT_OPTION } from '@lockstep/state-machine';
 import type { ServerContext } from './client-session.ts';
@@ -14,9 +14,7 @@ const MARGIN_MS = 200;
 /** Clients that reconnect, or connect for each job, return within this time. */
 const UNUSED_MS = 3000;
 
-/** Older members always name the leader. */
 export const choosesMaster = ({ replica: { state } }: ServerContext): boolean =>
-  state.featureLevel >= SINCE.redisLastingMaster &&
   state.members().some(({ addresses }) => addresses['redis-sentinel'] !== undefined);
 
 /** Unlike `inContact`, this is false as soon as the connection to the leader closes. */

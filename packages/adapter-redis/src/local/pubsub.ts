@@ -1,10 +1,4 @@
-import {
-  BinaryReader,
-  BinaryWriter,
-  type ByteString,
-  type MemberId,
-  NameMap,
-} from '@lockstep/model';
+import type { ByteString, MemberId } from '@lockstep/model';
 import type { Tenant } from '@lockstep/tenants';
 import type { Counts, MemberSubscriptions, SubscriptionKind } from '../state/subscription-table.ts';
 import { Matcher } from '../wire/glob.ts';
@@ -28,12 +22,6 @@ export const LOCK_CHANNELS = '__lock@';
 
 type Table = Map<ByteString, Set<Subscriber>>;
 
-/** Subscribers of another member by name, as that member last gossiped them. */
-interface RemoteCounts {
-  readonly tables: Counts;
-  readonly receivedMs: number;
-}
-
 const noSubscriptions = (): Record<SubscriptionKind, Table> => ({
   channel: new Map(),
   pattern: new Map(),
@@ -42,24 +30,16 @@ const noSubscriptions = (): Record<SubscriptionKind, Table> => ({
 
 const KINDS: readonly SubscriptionKind[] = ['channel', 'pattern', 'shard'];
 const COUNTING_STEPS_MAX = 500_000;
-/** Gossip is refreshed more often than this, so older counts are from a silent member. */
-const REMOTE_AGE_MS_MAX = 30_000;
-/** Per subscription kind in one gossip message. Further counts are left out. */
-const GOSSIP_BYTES_MAX = 1 << 20;
-/** Added to the size of each row's name. */
-const GOSSIP_ROW_BYTES = 32;
 
 /**
  * This member's subscriptions, and the other members' subscriber counts. Messages reach all members
- * through the log, so only PUBLISH and PUBSUB need the counts. The counts come from replicated
- * state, or from gossip for a member that has not announced them yet.
+ * through the log, so only PUBLISH and PUBSUB need the counts. They come from replicated state.
  *
  * The member's instance has the shared channels. It keeps a further instance for each tenant that
  * owns a database.
  */
 export class PubSub {
   readonly #local = noSubscriptions();
-  readonly #remote = new Map<MemberId, RemoteCounts>();
   readonly #database: number;
   readonly #ofOwners: PubSub[] = [];
   readonly matching = new ListenerMatching();
@@ -116,11 +96,8 @@ export class PubSub {
   #others(): Counts[] {
     const others: Counts[] = [];
     for (const [member, announced] of this.#announced()) {
-      const counts = announced.countsIn(this.#database);
-      if (announced.isComplete) this.#remote.delete(member);
-      if (member !== this.#member && !this.#remote.has(member)) others.push(counts);
+      if (member !== this.#member) others.push(announced.countsIn(this.#database));
     }
-    for (const { tables } of this.#remote.values()) others.push(tables);
     return others;
   }
 
@@ -270,43 +247,6 @@ export class PubSub {
       for (const set of table.values()) for (const one of set) all.add(one);
     }
     return all;
-  }
-
-  /** This member's counts for the others. The caller owns the bytes. */
-  encodeCounts(): Uint8Array {
-    const writer = new BinaryWriter();
-    for (const kind of KINDS) {
-      const rows: [ByteString, Set<Subscriber>][] = [];
-      let bytes = 0;
-      for (const row of this.#local[kind]) {
-        bytes += GOSSIP_ROW_BYTES + row[0].length;
-        if (bytes > GOSSIP_BYTES_MAX) break;
-        rows.push(row);
-      }
-      writer.varint(rows.length);
-      for (const [name, subscribers] of rows) writer.byteString(name).varint(subscribers.size);
-    }
-    return writer.take();
-  }
-
-  /** Replaces another member's counts. Throws BinaryFormatError if they are malformed. */
-  receiveCounts(from: MemberId, payload: Uint8Array, nowMs: number): void {
-    const reader = new BinaryReader(payload);
-    const read = () => {
-      const table = new NameMap<number>();
-      for (let left = reader.varint(); left > 0; left--) {
-        table.set(reader.byteString(), reader.varint());
-      }
-      return table;
-    };
-    const tables = { channel: read(), pattern: read(), shard: read() };
-    this.#remote.set(from, { tables, receivedMs: nowMs });
-  }
-
-  forgetSilent(nowMs: number): void {
-    for (const [member, { receivedMs }] of this.#remote) {
-      if (nowMs - receivedMs > REMOTE_AGE_MS_MAX) this.#remote.delete(member);
-    }
   }
 
   get hearsOfLocks(): boolean {

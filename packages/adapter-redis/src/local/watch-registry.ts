@@ -1,4 +1,4 @@
-import { type ByteString, NameMap, SINCE } from '@lockstep/model';
+import { type ByteString, NameMap } from '@lockstep/model';
 import { encodeReleaseWaiter } from '@lockstep/state-machine';
 import { ABSENT_KEYS_MAX, encodeWatchAbsent } from '../state/absent-watch.ts';
 import type { WatchedKey } from '../state/watched-key.ts';
@@ -68,7 +68,7 @@ export function catchUp(
   done: (posted?: readonly number[]) => void,
 ): void {
   const failed = () => done();
-  if (replica.state.featureLevel < SINCE.redisAbsentWatch || absent.length > ABSENT_KEYS_MAX) {
+  if (absent.length > ABSENT_KEYS_MAX) {
     replica.readIndex({ reached: () => done([]), failed });
     return;
   }

@@ -185,7 +185,7 @@ export const forwardingStep: Procedure<Step, string | undefined> = {
       if (refusal !== undefined) return refusal;
       next = start(tx, step.server, step.secrets);
     } else if (step.kind === 'use') {
-      const fits = tx.featureLevel >= SINCE.redisCutOverReport && record?.since === step.since;
+      const fits = record?.since === step.since;
       next = fits && isActive(record) ? withUse(tx, record, step.use) : undefined;
       if (next === undefined) return undefined;
     } else if (record?.attempt === step.attempt) next = advance(tx, record, step);

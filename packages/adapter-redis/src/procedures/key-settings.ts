@@ -1,12 +1,6 @@
 // Strings and small hashes can be restored. Of other types, only the fact of a change is recorded.
 
-import {
-  BinaryWriter,
-  type ByteString,
-  fromByteString,
-  SINCE,
-  toByteString,
-} from '@lockstep/model';
+import { BinaryWriter, type ByteString, fromByteString, toByteString } from '@lockstep/model';
 import type { Settings, SettingWrite } from '@lockstep/replica';
 import type { SettingReader } from '@lockstep/state-machine';
 import { lockPlaceAt } from '@lockstep/state-machine';
@@ -44,17 +38,6 @@ function commandsOf({ key, value, form }: SettingWrite): ByteString[][] {
     ['HSET', key, ...fields],
   ];
 }
-
-/**
- * Below `redisWholeWhenFull`, a full cluster applies a DEL and then refuses to create the key.
- * This changes nothing, but it names an absent key, for which the whole EXEC is refused.
- */
-const spaceCheckOf = ({ key }: SettingWrite): ByteString[] => [
-  'SETRANGE',
-  `${key}\0absent`,
-  '0',
-  '',
-];
 
 const readerOf = (keyspace: RedisKeyspace): SettingReader => ({
   read(get, key, state) {
@@ -97,11 +80,8 @@ const lockDoubt: NonNullable<Settings['lockDoubt']> = (old, present) => {
 export const settingsOf = (db: number): Settings => ({
   ...readerOf(keyspaceOf(db)),
   lockDoubt,
-  encode(writes, featureLevel = 0) {
+  encode(writes) {
     const commands = writes.flatMap(commandsOf);
-    const recreated = writes.find(({ value, form }) => value !== undefined && form !== '');
-    if (recreated && featureLevel < SINCE.redisWholeWhenFull)
-      commands.push(spaceCheckOf(recreated));
     return encodeTransaction(new BinaryWriter(256), MEMBER, {
       client: undefined,
       watched: writes.map(({ key, ifRevision: revision }) => ({ db, key, revision })),

@@ -1,6 +1,5 @@
 import { ADMINISTRATION_REFUSED, mayAdminister } from '@lockstep/listener';
 import type { ByteString } from '@lockstep/model';
-import { SINCE } from '@lockstep/model';
 import { DEFAULT_NAME, usersOf } from '../acl/user-table.ts';
 import { resolveCommand } from '../commands/command-table.ts';
 import type { ClientSession, SessionCommand } from '../local/client-session.ts';
@@ -25,12 +24,7 @@ export function administrationRefusal(
 /** A script's calls are known only at apply, so the entry says if the client may administer. */
 export function withAdminRight(session: ClientSession, identity: ClientIdentity): ClientIdentity {
   // A tenant's scripts are checked by its own rules.
-  if (
-    session.trusted ||
-    session.tenant !== undefined ||
-    session.server.replica.state.featureLevel < SINCE.redisAdminRight
-  )
-    return identity;
+  if (session.trusted || session.tenant !== undefined) return identity;
   return isAdministrator(session) ? identity : { ...identity, mayAdminister: false };
 }
 

@@ -1,5 +1,4 @@
 import type { ByteString } from '@lockstep/model';
-import { SINCE } from '@lockstep/model';
 import { looksLikeSecret } from '@lockstep/tenants';
 import { noPermission } from '../acl/access.ts';
 import { permissionsOf } from '../acl/user-table.ts';
@@ -9,9 +8,7 @@ import type { ClientSession, SessionCommand } from '../local/client-session.ts';
 import type { Denial } from '../state/command.ts';
 import { arityFits, hasFlag } from '../state/command.ts';
 import { WRAPPERS_MAX } from '../state/command-keys.ts';
-import { DATABASES } from '../state/keyspace-numbers.ts';
 import { BASIC_LIMITS, type RequestLimits, requestLimits } from '../state/request-limits.ts';
-import { countRefusal } from '../values/stream-count.ts';
 import type { Request } from '../wire/codec.ts';
 import { NO_AUTH, tooLarge, tooMany } from '../wire/errors.ts';
 import { type ErrorReply, error } from '../wire/reply.ts';
@@ -40,8 +37,6 @@ const RUNS_SUBSCRIBED: ReadonlySet<string> = new Set([
   'sunsubscribe',
   'lock|watch',
 ]);
-
-const NO_INSTANCES = error('ERR this port is unavailable until every member is upgraded');
 
 const TENANT_LOGIN_IN_MULTI = error('ERR a tenant cannot log in or out inside MULTI');
 
@@ -119,13 +114,6 @@ function refusal(
   }
   const notAdministrator = administrationRefusal(session, spec, request);
   if (notAdministrator !== undefined) return notAdministrator;
-  const { state } = session.server.replica;
-  if (session.db >= DATABASES && state.featureLevel < SINCE.redlockInstances) return NO_INSTANCES;
-  if (spec.name === 'xsetid' && state.featureLevel < SINCE.redisStreamCount) {
-    // At these levels apply must accept any count, as older members do.
-    const tooHigh = countRefusal(request.argv(), state.featureLevel);
-    if (tooHigh !== undefined) return error(tooHigh);
-  }
   if (session.protocol === 2 && session.subscribed && !RUNS_SUBSCRIBED.has(spec.name)) {
     return error(
       `ERR Can't execute '${spec.name}': only (P|S)SUBSCRIBE / (P|S)UNSUBSCRIBE / PING / QUIT / ` +

@@ -143,10 +143,6 @@ export class LoggedCall extends Call implements Caller, CommandWaiter {
     this.sequence = sequence;
   }
 
-  get takesNothing(): boolean {
-    return this.spec.takesNothing;
-  }
-
   /** If the member closes, the client still wants its commands, so none is dropped for another. */
   get pipeline(): object | undefined {
     return this.owner.hasClientClosed ? this.owner : undefined;

@@ -1,4 +1,4 @@
-import { type ByteString, LIMITS, SINCE } from '@lockstep/model';
+import { type ByteString, LIMITS } from '@lockstep/model';
 import type { OpenTransaction, SessionCommand } from '../local/client-session.ts';
 import { showCommand } from '../local/monitor.ts';
 import { encodeTransaction } from '../procedures/encoding.ts';
@@ -203,8 +203,7 @@ export class Dispatcher {
 
   /** A request of this size leaves its connection no room, so no later one overtakes its parts. */
   #isLarge(spec: SessionCommand, sizeBytes: number): boolean {
-    if (sizeBytes < LIMITS.connectionBytesInFlightMax || spec.blocks !== undefined) return false;
-    return this.#session.server.replica.state.featureLevel >= SINCE.commandParts;
+    return sizeBytes >= LIMITS.connectionBytesInFlightMax && spec.blocks === undefined;
   }
 
   /** `large` describes to the scheduler a command that may have to go in parts. */

@@ -1,4 +1,4 @@
-import { noteProgress, SINCE } from '@lockstep/model';
+import { noteProgress } from '@lockstep/model';
 import { permissionLost } from '../acl/access.ts';
 import { auth, hello, select } from '../commands/connection.ts';
 import { guard } from '../commands/fencing.ts';
@@ -8,7 +8,6 @@ import { guardedWords } from '../local/locks/news.ts';
 import { type SessionOptions, TrialOptions } from '../local/session-options.ts';
 import { remembersReads } from '../local/tracking.ts';
 import type { LocalStep, QueuedCommand } from '../procedures/queued-commands.ts';
-import { declaredReads } from '../procedures/tracked-execution.ts';
 import type { ClientIdentity } from '../state/command.ts';
 import { error, isError, type Reply } from '../wire/reply.ts';
 import { mayRunScript, withAdminRight } from './administration.ts';
@@ -34,7 +33,6 @@ const CHOICES: ReadonlyMap<string, LocalCommand<SessionOptions>> = new Map([
 interface Step extends HeldCommand {
   readonly db: number;
   /** Whether CLIENT TRACKING remembers the keys that it reads. */
-  readonly tracked: boolean;
 }
 
 /**
@@ -51,21 +49,18 @@ export class HeldRun {
   readonly #session: ClientSession;
   readonly #steps: Step[] = [];
   readonly #replies: Reply[] = [];
-  /** Apply emits `turn` and `read` events. If false, this work is done after apply. */
-  readonly #isReported: boolean;
   readonly #changesProtocol: boolean;
   #resultsTaken = 0;
 
   constructor(session: ClientSession, held: readonly HeldCommand[]) {
     this.#session = session;
-    this.#isReported = session.server.replica.state.featureLevel >= SINCE.redisTracking;
     this.#changesProtocol = held.some(({ spec }) => spec.name === 'hello');
     const trial = new TrialOptions(session);
     for (const one of held) this.#plan(trial, one);
     const hasScript = held.some(({ spec }) => mayRunScript(spec));
     const identity = hasScript ? withAdminRight(session, session.identity) : session.identity;
     const isNamed = this.steps.length > 0 || held.some(({ spec }) => spec.identified === true);
-    if (this.#isReported && remembersReads(session)) this.client = { ...identity, tracked: true };
+    if (remembersReads(session)) this.client = { ...identity, tracked: true };
     else this.client = isNamed ? identity : undefined;
   }
 
@@ -77,13 +72,12 @@ export class HeldRun {
     }
     const { db, principal, lockInterest } = trial;
     const tracked = remembersReads(trial);
-    this.#steps.push({ spec, argv, db, tracked });
+    this.#steps.push({ spec, argv, db });
     if (spec.local === undefined) {
       const words = guardedWords(lockInterest, spec, argv);
       if (words !== argv) this.guardBytes += lockInterest.guard!.key.length;
       this.commands.push({ db, argv: words });
-    } else if (this.#isReported)
-      this.steps.push({ after: this.commands.length, principal, tracked });
+    } else this.steps.push({ after: this.commands.length, principal, tracked });
   }
 
   /** Whether the transaction has a connection command. */
@@ -126,14 +120,8 @@ export class HeldRun {
     return NOT_IN_MULTI.get(spec.name) ?? runLocal(session, spec, argv);
   }
 
-  #complete({ spec, argv, db, tracked }: Step, result: Reply): Reply {
+  #complete({ spec, argv, db }: Step, result: Reply): Reply {
     const session = this.#session;
-    if (tracked && !this.#isReported) {
-      session.server.tracking.remember(
-        session,
-        declaredReads(session.server.replica.state, spec, argv),
-      );
-    }
     if (spec.completed === undefined || isError(result)) return result;
     return spec.completed(session, argv, result, db);
   }

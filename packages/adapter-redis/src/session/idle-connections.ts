@@ -1,4 +1,4 @@
-import { LeaseKind, SINCE } from '@lockstep/model';
+import { LeaseKind } from '@lockstep/model';
 import type { StateView } from '@lockstep/state-machine';
 import type { ClientSession, ServerContext } from '../local/client-session.ts';
 import { isForwarding } from '../state/forwarding.ts';
@@ -55,12 +55,8 @@ const EARLY_PROBE_SECONDS = 30;
  * Any other client may be frozen for a while, as a serverless function is between its calls.
  */
 export function keepAliveMs(session: ClientSession, isWaiting: boolean = session.blocked): number {
-  const { replica, settings } = session.server;
-  const { state } = replica;
-  const seconds =
-    state.featureLevel >= SINCE.redisStoredKeepAlive
-      ? state.option(keepAlive)
-      : Number(settings.get('tcp-keepalive'));
+  const { state } = session.server.replica;
+  const seconds = state.option(keepAlive);
   const delaysOthers = isWaiting || hasSessionLocks(session, state);
   return 1000 * (delaysOthers ? Math.min(seconds, EARLY_PROBE_SECONDS) : seconds);
 }

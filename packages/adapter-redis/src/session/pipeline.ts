@@ -18,7 +18,6 @@ import {
   type ErrorCode,
   POLL_MS,
   probe,
-  SINCE,
 } from '@lockstep/model';
 import type { ClientSession } from '../local/client-session.ts';
 import type { RequestParser } from '../wire/codec.ts';
@@ -78,8 +77,7 @@ export class Pipeline {
     const last = this.#lastWrite;
     this.#lastWrite = call;
     if (last === undefined || last.reply !== undefined) return;
-    // Older levels can protect newer values only by dropping the command.
-    last.isFollowed = this.#connection.server.replica.state.featureLevel >= SINCE.closedPipelines;
+    last.isFollowed = true;
   }
 
   ended(call: Call): void {

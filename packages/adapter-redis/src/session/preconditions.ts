@@ -126,7 +126,7 @@ export class Preconditions {
     const { announcer, context } = this.#core;
     const wants = (open?.held ?? [{ spec }]).map((one) => one.spec.seesSubscribers);
     const isNeeded = wants.includes('always');
-    const isPossible = announcer.usesLog && context.replica.inContact;
+    const isPossible = context.replica.inContact;
     if (!isNeeded && !(isPossible && wants.includes('if-possible'))) return false;
     this.isWaiting = true;
     announcer.whenCurrent({

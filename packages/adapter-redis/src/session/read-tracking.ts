@@ -1,5 +1,4 @@
 import type { ByteString } from '@lockstep/model';
-import { SINCE } from '@lockstep/model';
 import type { ClientSession, SessionCommand } from '../local/client-session.ts';
 import { remembersReads, type TrackingMode } from '../local/tracking.ts';
 import type { ExecutionOptions } from '../procedures/execution.ts';
@@ -12,8 +11,6 @@ export class ReadTracking {
   mode: TrackingMode | undefined;
   /** CLIENT CACHING, for the next command only. */
   caching: boolean | undefined;
-  /** Whether apply emits `read` events for this connection's scripts and transactions. */
-  #getsReadEvents = false;
   readonly #session: ClientSession;
 
   constructor(session: ClientSession) {
@@ -21,9 +18,8 @@ export class ReadTracking {
   }
 
   set(mode: TrackingMode | undefined): void {
-    const { replica, tracking } = this.#session.server;
+    const { tracking } = this.#session.server;
     this.mode = mode;
-    this.#getsReadEvents = replica.state.featureLevel >= SINCE.redisTracking;
     if (mode === undefined) this.caching = undefined;
     tracking.changedMode(this.#session);
   }
@@ -42,8 +38,7 @@ export class ReadTracking {
 
   /** The client's identity in a tracked command of the log. */
   get identity(): ClientIdentity {
-    const { identity } = this.#session;
-    return this.#getsReadEvents ? { ...identity, tracked: true } : identity;
+    return { ...this.#session.identity, tracked: true };
   }
 
   execution(options: ExecutionOptions): TrackedExecution {
@@ -52,7 +47,7 @@ export class ReadTracking {
 
   /** Tracks the keys that a logged command declares, unless apply reports its actual reads. */
   applied({ spec, argv }: LoggedCall): void {
-    if (argv === undefined || (this.#getsReadEvents && spec.identified === true)) return;
+    if (argv === undefined || spec.identified === true) return;
     this.#remember(declaredReads(this.#session.server.replica.state, spec, argv));
   }
 

@@ -1,6 +1,5 @@
 import { type Audit, Backlogs, countRefusal, type IsProtected } from '@lockstep/listener';
 import {
-  BinaryFormatError,
   BinaryWriter,
   type ByteString,
   type Clock,
@@ -459,13 +458,6 @@ export class RedisServer implements EventSink {
       this.context.masterNews.choice.received(this.context, from, payload);
       this.context.masterNews.changed(this.context);
     }
-    if (protocol !== REDIS_PROTOCOL) return;
-    try {
-      this.#pubsub.receiveCounts(from, payload, this.context.clock.monotonicMs());
-    } catch (failure) {
-      // Another version may use another format. Only subscriber counts are affected.
-      if (!(failure instanceof BinaryFormatError)) throw failure;
-    }
   }
 
   #startBeats(): void {
@@ -485,7 +477,6 @@ export class RedisServer implements EventSink {
       const recent = Math.max(0, statistics.commands - commands);
       statistics.commandsPerSecond = Math.round((1000 * recent) / REFRESH_MS);
       this.awaited.age();
-      this.#pubsub.forgetSilent(this.context.clock.monotonicMs());
       this.#refreshLater();
     });
   }

@@ -6,7 +6,6 @@ import {
   LIMITS,
   noteProgress,
   type Principal,
-  SINCE,
   type Timer,
 } from '@lockstep/model';
 import type { Estimate, Flow } from '@lockstep/replica';
@@ -205,10 +204,9 @@ export class Session implements ClientSession, Consumer {
 
   set libraryName(name: ByteString) {
     this.#libraryName = name;
-    const { id, address, server } = this;
-    const isKnown = name !== '' && server.replica.state.featureLevel >= SINCE.redisLibraryName;
+    const { id, address } = this;
     const library = name.slice(0, LIBRARY_BYTES_MAX);
-    this.identity = { id, address, ...(isKnown && { library }) };
+    this.identity = { id, address, ...(name !== '' && { library }) };
   }
 
   /** The client has half-closed. Pending requests are answered, then the connection ends. */

@@ -1,5 +1,4 @@
 import type { ByteString, Incarnation, Scheduler } from '@lockstep/model';
-import { SINCE } from '@lockstep/model';
 import type { ReadIndexWaiter } from '@lockstep/replica';
 import { describeClient } from '../commands/client.ts';
 import type { ServerContext } from '../local/client-session.ts';
@@ -11,7 +10,6 @@ import {
   type SubscriptionKind,
   subscriberGraceMs,
 } from '../state/subscription-table.ts';
-import { CountGossip } from './legacy.ts';
 
 /** Limits of one announcement command. */
 const ROWS_MAX = 1000;
@@ -19,7 +17,7 @@ const BYTES_MAX = 256 * 1024;
 
 /**
  * Announces this member's subscriptions to the others. One log command is in flight at a time, with
- * the changes since the previous one. Below SINCE.redisSubscriptions it uses gossip.
+ * the changes since the previous one.
  */
 export class SubscriptionAnnouncer {
   readonly #server: ServerContext;
@@ -35,7 +33,6 @@ export class SubscriptionAnnouncer {
   #isBusy = false;
   /** The incarnation that has begun to announce. */
   #incarnation: Incarnation | undefined;
-  readonly #gossip: CountGossip;
   /** When there was last no subscriber. A later one gets the whole grace period. */
   #emptyMs = 0;
   #closed = false;
@@ -43,22 +40,14 @@ export class SubscriptionAnnouncer {
   constructor(server: ServerContext, scheduler: Scheduler) {
     this.#server = server;
     this.#scheduler = scheduler;
-    this.#gossip = new CountGossip(server);
-  }
-
-  get usesLog(): boolean {
-    return this.#server.replica.state.featureLevel >= SINCE.redisSubscriptions;
   }
 
   changedCount(kind: SubscriptionKind, name: ByteString, database = 0): void {
     const channels = this.#server.pubsub.of(database);
-    if (!this.usesLog) this.#gossip.sendSoon();
-    else
-      this.#add(countRow(kind, name, database), () => String(channels.countHere(kind, name) || ''));
+    this.#add(countRow(kind, name, database), () => String(channels.countHere(kind, name) || ''));
   }
 
   changedClient(id: number): void {
-    if (!this.usesLog) return;
     this.#add(Row.client + id, () => {
       const session = this.#server.sessions.get(id);
       return session?.subscribed === true ? describeClient(session) : '';
@@ -72,8 +61,7 @@ export class SubscriptionAnnouncer {
 
   /** Calls back with true once every member can see the changes so far, or false on failure. */
   whenKnown(done: (isKnown: boolean) => void): void {
-    if (!this.usesLog) this.#gossip.whenArrived(() => done(true));
-    else if (this.#applied === this.#added) done(true);
+    if (this.#applied === this.#added) done(true);
     else {
       this.#waiting.push({ upTo: this.#added, done });
       this.#sendSoon();
@@ -82,8 +70,7 @@ export class SubscriptionAnnouncer {
 
   /** Calls back once this member sees every subscription that was confirmed anywhere. */
   whenCurrent(waiter: ReadIndexWaiter): void {
-    if (this.usesLog) this.#server.replica.readIndex(waiter);
-    else this.#gossip.whenArrived(() => this.#server.replica.readIndex(waiter));
+    this.#server.replica.readIndex(waiter);
   }
 
   /** Called several times a second. */
@@ -91,10 +78,6 @@ export class SubscriptionAnnouncer {
     const { pubsub, replica, quorum } = this.#server;
     const { isEmpty } = pubsub;
     if (isEmpty) this.#emptyMs = nowMs;
-    if (!this.usesLog) {
-      if (!isEmpty) this.#gossip.refresh(nowMs);
-      return;
-    }
     if (!isEmpty) this.#begin();
     this.#sendSoon();
     if (Math.min(quorum.loss.ms, nowMs - this.#emptyMs) <= subscriberGraceMs(replica.state)) return;
@@ -105,7 +88,6 @@ export class SubscriptionAnnouncer {
 
   close(): void {
     this.#closed = true;
-    this.#gossip.close();
   }
 
   #add(row: ByteString, value: () => ByteString): void {
@@ -116,7 +98,7 @@ export class SubscriptionAnnouncer {
     this.#sendSoon();
   }
 
-  /** An incarnation first announces all subscriptions: some may predate their replication. */
+  /** An incarnation first announces all subscriptions, including those of the one before. */
   #begin(): void {
     const { pubsub, replica, sessions } = this.#server;
     if (this.#incarnation === replica.incarnation) return;

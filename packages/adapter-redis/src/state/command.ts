@@ -109,8 +109,6 @@ export interface CommandSpec {
   /** What a tenant may do with the command. */
   readonly tenants: TenantRule;
   readonly bridged: BridgeRule;
-  /** It only releases or adds, so a cluster at level 6 applies it after its caller has left. */
-  readonly takesNothing: boolean;
   /** How the lock history explains a lock that is gone. Undefined: deleted or overwritten. */
   readonly removal: RemovalRule | undefined;
   /** One line for COMMAND DOCS. */

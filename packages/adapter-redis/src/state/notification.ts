@@ -5,7 +5,7 @@ import type { Reply } from '../wire/reply.ts';
 import type { Denial } from './command.ts';
 import { type CommandSpec, readsItsKeys } from './command.ts';
 
-/** This adapter's name in events and gossip. */
+/** This adapter's name in events. */
 export const REDIS_PROTOCOL = 'redis';
 
 /** The events that this adapter's procedures emit at apply. */

@@ -89,7 +89,7 @@ export interface RequestMemoryLimits {
 
 export function requestMemoryLimits(state: StateReader): RequestMemoryLimits {
   const { bytes } = requestLimits(state);
-  const bytesMax = state.featureLevel < SINCE.largeRequests ? Number.POSITIVE_INFINITY : 4 * bytes;
+  const bytesMax = 4 * bytes;
   // A request is copied several times while it is served. A small member has room for only one.
   return { sharedBytes: bytes < FULL_LIMITS.bytes ? bytesMax / 4 : bytesMax, bytesMax };
 }

@@ -41,7 +41,7 @@ export const Row = {
   shard: 's',
   /** The id of a subscribed connection, and its line of CLIENT LIST. */
   client: 'i',
-  /** No name. The member has announced all its subscriptions, so its gossip is obsolete. */
+  /** No name. The member has announced all its subscriptions. */
   complete: '!',
   /** The id of a connection that its member is asked to close. Not stored. */
   kill: 'k',
@@ -64,7 +64,6 @@ export class MemberSubscriptions {
   readonly clients = new Map<number, ByteString>();
   /** By database. Each is built on first use, and only a cluster with tenants uses them. */
   readonly #patterns: PatternIndex[] = [];
-  isComplete = false;
 
   /** 0 removes the name. */
   setCount(database: number, kind: SubscriptionKind, name: ByteString, count: number): void {
@@ -109,8 +108,8 @@ class SubscriptionIndex implements KeyspaceIndex<ByteString> {
     const [row, name] = [key[rowAt]!, key.slice(rowAt + 1)];
     const member = this.members.get(id) ?? new MemberSubscriptions();
     this.members.set(id, member);
-    if (row === Row.complete) member.isComplete = after !== undefined;
-    else if (row === Row.client) {
+    if (row === Row.complete) return;
+    if (row === Row.client) {
       if (after === undefined) member.clients.delete(Number(name));
       else member.clients.set(Number(name), after.value);
     } else member.setCount(database, KINDS[row]!, name, Number(after?.value ?? 0));

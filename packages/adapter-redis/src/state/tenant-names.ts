@@ -79,11 +79,7 @@ export function databaseOfFence(resource: ByteString): number | undefined {
 export const REDIS_NAMES: NameSpace = {
   name: 'redis',
   // Spring Integration's registry NAME has the channel NAME-channel, or NAME-channel:KEY.
-  defaultPrefixes: (tenant, featureLevel = 0) => [
-    `${tenant}:`,
-    `${tenant}/`,
-    featureLevel < SINCE.derivedChannels ? `${tenant}-channel` : `${tenant}-channel:`,
-  ],
+  defaultPrefixes: (tenant) => [`${tenant}:`, `${tenant}/`, `${tenant}-channel:`],
   lastDatabase: DATABASES - 1,
   databaseOfFence,
   stemOf,

@@ -3,7 +3,7 @@ import type { ByteString } from '@lockstep/model';
 import { SINCE } from '@lockstep/model';
 import { parseInteger } from '../wire/integer.ts';
 
-/** Releases up to 0.6.0 cannot load a count of 2^53, so their levels leave it room to grow. */
+/** The lower levels did not limit `XADD`, so they leave the count room to grow. */
 export const entriesAddedMax = (featureLevel: number): number =>
   featureLevel >= SINCE.redisStreamCount ? Number.MAX_SAFE_INTEGER : 2 ** 52 - 1;
 
@@ -12,11 +12,8 @@ export const COUNT_EXHAUSTED: string =
   'lower it with XSETID';
 
 /** The error of an XSETID that sets too high a count. */
-export function countRefusal(
-  argv: readonly ByteString[],
-  featureLevel: number,
-): string | undefined {
-  const max = entriesAddedMax(featureLevel);
+export function countRefusal(argv: readonly ByteString[]): string | undefined {
+  const max = Number.MAX_SAFE_INTEGER;
   for (let i = 3; i + 1 < argv.length; i += 2) {
     if (argv[i]!.toUpperCase() === 'ENTRIESADDED' && (parseInteger(argv[i + 1]!) ?? 0) > max) {
       return `ERR entries_added must be at most ${max}`;

@@ -1,7 +1,6 @@
 import { isAscii } from 'node:buffer';
 import { createHash } from 'node:crypto';
-import { type ByteString, SINCE, toByteString } from '@lockstep/model';
-import { levelHold, type StateView } from '@lockstep/state-machine';
+import { type ByteString, toByteString } from '@lockstep/model';
 import { ANY_SASL, type Identity } from '../state/acl.ts';
 import type { Wire } from '../wire/wire.ts';
 import type { SaslExchange } from './sasl.ts';
@@ -93,23 +92,12 @@ export function identitiesOfWire(
 
 export type WireNames = Pick<Wire, 'address' | 'certificateName' | 'certificateAliases'>;
 
-/** While members can roll back to such a release, new ACLs get the spelling that it matches. */
-export function namesForAcls(wire: WireNames, state: StateView): WireNames {
-  const { address, certificateName, certificateAliases = [] } = wire;
-  const oldest = certificateAliases.at(-1);
-  if (certificateName === undefined || oldest === undefined) return wire;
-  if ((levelHold(state)?.level ?? SINCE.zookeeperSubjects) >= SINCE.zookeeperSubjects) return wire;
-  const others = [certificateName, ...certificateAliases];
-  return { address, certificateName: oldest, certificateAliases: others };
-}
-
 export function identitiesOfSasl(
   user: string,
   { saslSuperUser, saslSuperUsers = [], saslSharedUser = user }: AuthenticationOptions,
-  featureLevel: number,
 ): readonly Identity[] {
   const identities = spelled('sasl', [user, saslSharedUser].map(idOf));
-  if (user === 'super' && featureLevel >= SINCE.zookeeperSuperUser) identities.push(ANY_SASL);
+  if (user === 'super') identities.push(ANY_SASL);
   if (user === saslSuperUser || saslSuperUsers.includes(user)) identities.push(SUPER);
   return identities;
 }

@@ -1,7 +1,7 @@
 import { BinaryReader, type ByteString, EMPTY_BYTES, LIMITS } from '@lockstep/model';
 import { type KeyStore, keyText, type LeaseName } from '@lockstep/replica';
 import { type Lease, RECORD_OVERHEAD_BYTES, type StateView } from '@lockstep/state-machine';
-import { adminWrite, adminWriteCommand } from '../procedures/admin-write.ts';
+import { adminWriteCommand } from '../procedures/admin-write.ts';
 import { rollbackCommand } from '../procedures/rollback.ts';
 import { type Acl, maskDigests, OPEN_ACL, readAcl } from '../state/acl.ts';
 import { NO_DATA, settingReader } from '../state/setting-reader.ts';
@@ -97,7 +97,7 @@ export const zookeeperKeyStore: KeyStore = {
     ...settingReader,
     readCheckFor,
     describeAccess: (access) => aclText(readAcl(new BinaryReader(access))),
-    encode(writes, featureLevel = 0) {
+    encode(writes) {
       const nodes = writes.map(({ key, value, form, access, counter = 0, ifRevision }) => ({
         path: key,
         ifZxid: ifRevision,
@@ -105,7 +105,7 @@ export const zookeeperKeyStore: KeyStore = {
         acl: access ? readAcl(new BinaryReader(access)) : OPEN_ACL,
         counter,
       }));
-      return rollbackCommand(nodes, featureLevel);
+      return rollbackCommand(nodes);
     },
   },
   read(state, path) {
@@ -128,9 +128,6 @@ export const zookeeperKeyStore: KeyStore = {
   encode(state, { key: path, value: data, ifRevision, byTenant }) {
     if (!isValidPath(path)) return { refused: 'a ZooKeeper path looks like /app/config' };
     if (isSystemPath(path)) return { refused: 'this node belongs to the server' };
-    if (state.featureLevel < (adminWrite.since ?? 0)) {
-      return { refused: 'this needs feature level 3; finish upgrading the members' };
-    }
     // Each missing parent stores its whole path.
     const isCostly =
       byTenant && path.split('/').length * path.length > LIMITS.commandBytesMaxZooKeeper;

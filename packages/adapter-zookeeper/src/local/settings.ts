@@ -38,8 +38,6 @@ export interface ZookeeperServerOptions {
   readonly sessionTimeoutMaxMs?: number;
   /** Largest request frame (`jute.maxbuffer`). */
   readonly frameBytesMax?: number;
-  /** Replaces `frameBytesMax` for the connections that open at feature level 9 or later. */
-  readonly largeFrameBytesMax?: number;
   /** A connection that has not finished its handshake by then is closed. */
   readonly handshakeTimeoutMs?: number;
   /** How long a connecting client waits for this member to catch up with its last zxid. */
@@ -104,7 +102,6 @@ export interface ServerSettings {
   readonly sessionTimeoutMinMs: number;
   readonly sessionTimeoutMaxMs: number;
   readonly frameBytesMax: number;
-  readonly largeFrameBytesMax?: number | undefined;
   readonly handshakeTimeoutMs: number;
   readonly electionTimeoutMs: number;
   readonly connectionsPerAddressMax: number;
@@ -179,7 +176,6 @@ export function resolveSettings(
     sessionTimeoutMinMs: options.sessionTimeoutMinMs ?? tickMs * 2,
     sessionTimeoutMaxMs: options.sessionTimeoutMaxMs ?? tickMs * 20,
     frameBytesMax: options.frameBytesMax ?? 0xfffff,
-    largeFrameBytesMax: options.largeFrameBytesMax,
     handshakeTimeoutMs: options.handshakeTimeoutMs ?? 10_000,
     electionTimeoutMs: options.electionTimeoutMs ?? 1000,
     connectionsPerAddressMax: options.connectionsPerAddressMax ?? 0,

@@ -99,15 +99,15 @@ const rollbackOf = (version: 1 | 2, since: number): Procedure<readonly RestoredN
 export const rollback = rollbackOf(1, SINCE.trackedPrefixes);
 export const rollbackWithAcls = rollbackOf(2, SINCE.storedChanges);
 
-export function rollbackCommand(nodes: readonly RestoredNode[], featureLevel: number): Uint8Array {
-  const { id, version } = featureLevel >= SINCE.storedChanges ? rollbackWithAcls : rollback;
+export function rollbackCommand(nodes: readonly RestoredNode[]): Uint8Array {
+  const { id, version } = rollbackWithAcls;
   const writer = writeCommandHead(new BinaryWriter(256), id, version).varint(nodes.length);
   for (const { path, ifZxid, data, acl, counter } of nodes) {
     writer.byteString(path).varint(ifZxid);
     if (data) writer.u8(Data.Bytes).bytes(data);
     else writer.u8(data === null ? Data.Null : Data.Deleted);
     writeAcl(writer, acl);
-    if (version === 2) writer.u32(counter);
+    writer.u32(counter);
   }
   return writer.take();
 }

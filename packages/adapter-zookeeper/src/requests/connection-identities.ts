@@ -97,10 +97,9 @@ export class ConnectionIdentities {
 
   /** As `answer`, for a SASL token whose result is known. */
   answerSasl(frames: FrameWriter, xid: number, step: SaslStep): number {
-    const { featureLevel } = this.#settings.replica.state;
     if ('failure' in step) this.report('SASL login', step.failure);
     else if (step.user !== undefined) {
-      this.#add(identitiesOfSasl(step.user, this.#options, featureLevel));
+      this.#add(identitiesOfSasl(step.user, this.#options));
     }
     const [error, token] =
       'failure' in step ? [this.#saslFailure(), null] : [ErrorCode.Ok, step.reply];

@@ -1,4 +1,4 @@
-import { LIMITS, SINCE } from '@lockstep/model';
+import { LIMITS } from '@lockstep/model';
 import { type Request, readRequest } from '../requests/codec.ts';
 import { QUEUED_READS_MAX } from '../requests/costs.ts';
 import { ErrorCode } from '../wire/errors.ts';
@@ -20,9 +20,7 @@ export class Input {
 
   constructor(session: Session) {
     this.#session = session;
-    const { frameBytesMax, largeFrameBytesMax = frameBytesMax } = session.server.settings;
-    const isRaised = session.server.state.featureLevel >= SINCE.zookeeperLargeFrames;
-    this.unread = new FrameAssembler(isRaised ? largeFrameBytesMax : frameBytesMax);
+    this.unread = new FrameAssembler(session.server.settings.frameBytesMax);
   }
 
   hear(): void {

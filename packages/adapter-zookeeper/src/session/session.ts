@@ -2,7 +2,6 @@ import { clientOn, countRefusal, type LimitName } from '@lockstep/listener';
 import type { CommandSession, LeaseHandle, Timer } from '@lockstep/model';
 import type { Client, Flow } from '@lockstep/replica';
 import type { Lease } from '@lockstep/state-machine';
-import { namesForAcls } from '../local/authentication.ts';
 import { ConnectionStatistics } from '../local/statistics.ts';
 import type { WatchEvent, Watcher } from '../local/watches.ts';
 import { ConnectionIdentities } from '../requests/connection-identities.ts';
@@ -69,8 +68,7 @@ export class Session implements Watcher, AclAuthor {
   constructor(server: Server, wire: Wire) {
     this.server = server;
     this.wire = wire;
-    const names = namesForAcls(wire, server.settings.replica.state);
-    this.credentials = new ConnectionIdentities(names, server.settings);
+    this.credentials = new ConnectionIdentities(wire, server.settings);
     this.openedMs = server.settings.clock.wallMs();
     this.#input = new Input(this);
     this.#dispatcher = new Dispatcher(this, this.#input);

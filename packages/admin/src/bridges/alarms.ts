@@ -1,7 +1,6 @@
 // The wording of what members and `doctor` report about bridges.
 
 import type { ByteString } from '@lockstep/model';
-import { SINCE } from '@lockstep/model';
 import { commandLine } from '@lockstep/model/names';
 import {
   Allowance,
@@ -13,7 +12,6 @@ import {
   type UnservedClaim,
 } from '@lockstep/state-machine';
 import type { Alarm } from '../api.ts';
-import { onceLevelRises } from '../feature-level.ts';
 import { excerpt, nameWord, quoted } from './places.ts';
 import { combined, type SpellingFault } from './spelling.ts';
 
@@ -31,17 +29,15 @@ export const isLiteral = (state: StateView, name: ByteString): boolean =>
   (allowancesOf(state, name) & Allowance.Literal) !== 0;
 
 /** Adds the `command` with which the operator can accept the finding. */
-function allowable(alarm: Alarm, state: StateView, command: string): Alarm {
-  const isStored = state.featureLevel >= SINCE.strictBridges;
-  const how = isStored ? 'with this command' : onceLevelRises(state);
+function allowable(alarm: Alarm, command: string): Alarm {
   return {
     ...alarm,
-    remedy: `${alarm.remedy} If it is intended, allow it ${how}.`,
-    command: isStored ? command : alarm.command,
+    remedy: `${alarm.remedy} If it is intended, allow it with this command.`,
+    command,
   };
 }
 
-export function crossingAlarm(state: StateView, name: ByteString, crossing: string): Alarm {
+export function crossingAlarm(name: ByteString, crossing: string): Alarm {
   const alarm = warning(
     'bridge-authentication',
     `The bridge ${quoted(name)} crosses authentication: ${crossing}. ` +
@@ -51,16 +47,11 @@ export function crossingAlarm(state: StateView, name: ByteString, crossing: stri
   );
   return allowable(
     alarm,
-    state,
     commandLine`lockstep bridge allow ${nameWord(name)} --cross-authentication`,
   );
 }
 
-export function spellingAlarm(
-  state: StateView,
-  name: ByteString,
-  faults: readonly SpellingFault[],
-): Alarm {
+export function spellingAlarm(name: ByteString, faults: readonly SpellingFault[]): Alarm {
   const { cause, fix, mayBeMeant } = combined(faults);
   const alarm = warning(
     'bridge-spelling',
@@ -68,7 +59,7 @@ export function spellingAlarm(
     `It keeps its places until you remove it. To add it again, ${fix}.`,
   );
   if (!mayBeMeant) return alarm;
-  return allowable(alarm, state, commandLine`lockstep bridge allow ${nameWord(name)} --literal`);
+  return allowable(alarm, commandLine`lockstep bridge allow ${nameWord(name)} --literal`);
 }
 
 const OTHER_CLIENT =
@@ -100,9 +91,7 @@ export function refusalAlarms(state: StateView, withinMs: number, limit: number)
     .map(describe);
 }
 
-export function unservedAlarm(state: StateView, claim: UnservedClaim): Alarm {
-  const isAhead = state.featureLevel < SINCE.strictBridges;
-  const when = isAhead ? onceLevelRises(state) : 'at its next claim';
-  const effect = `The client at ${claimText(claim)} will be refused ${when}`;
+export function unservedAlarm(claim: UnservedClaim): Alarm {
+  const effect = `The client at ${claimText(claim)} will be refused at its next claim`;
   return warning('bridge-unserved', `${effect}: ${sentence(claim.cause)}`, OTHER_CLIENT);
 }

@@ -1,12 +1,6 @@
 import type { Clock, Incarnation, MemberId } from '@lockstep/model';
-import { SINCE } from '@lockstep/model';
 import type { Replica } from '@lockstep/replica';
-import {
-  type Binding,
-  type Extension,
-  hasStarted,
-  type MemberRecord,
-} from '@lockstep/state-machine';
+import type { Binding, Extension, MemberRecord } from '@lockstep/state-machine';
 import type { Alarm } from '../api.ts';
 import { crossingAlarm, mayCross, refusalAlarms } from './alarms.ts';
 import {
@@ -38,8 +32,6 @@ export interface AccessReport {
 export interface AccessSurvey {
   /** Includes the last report of members that are down. */
   readonly known: ClusterAccess;
-  /** Members that serve clients, but whose release sends no such report. */
-  readonly tooOld: readonly string[];
   /** Other members that have not reported since this one started. */
   readonly unheard: readonly string[];
 }
@@ -90,21 +82,15 @@ export class BridgeMonitor {
 
   /** Briefly waits for reports from members that have just started. */
   async survey(): Promise<AccessSurvey> {
-    const isOld = (one: MemberRecord): boolean =>
-      hasStarted(one) && one.featureLevel < SINCE.strictBridges && this.#isConnected(one);
     const isDue = (one: MemberRecord): boolean =>
-      this.#isConnected(one) &&
-      !isOld(one) &&
-      (this.#reports.get(one.id)?.incarnation ?? -1) < one.incarnation;
+      this.#isConnected(one) && (this.#reports.get(one.id)?.incarnation ?? -1) < one.incarnation;
     for (let ms = 0; ms < REPORT_WAIT_MS && this.#others().some(isDue); ms += REPORT_POLL_MS) {
       await new Promise<void>((resolve) => this.#clock.setTimer(REPORT_POLL_MS, resolve));
     }
     const others = this.#others();
-    const isUnheard = (one: MemberRecord): boolean =>
-      isDue(one) || (!isOld(one) && !this.#reports.has(one.id));
+    const isUnheard = (one: MemberRecord): boolean => isDue(one) || !this.#reports.has(one.id);
     return {
       known: this.#accessOf(others),
-      tooOld: others.filter(isOld).map(({ name }) => name),
       unheard: others.filter(isUnheard).map(({ name, peerAddress }) => name || peerAddress),
     };
   }
@@ -121,7 +107,7 @@ export class BridgeMonitor {
       if (++seen % BINDINGS_PER_TICK === 0) yield;
     }
     if (first === undefined) return [];
-    const alarm = crossingAlarm(this.#replica.state, first[0].name, first[1]);
+    const alarm = crossingAlarm(first[0].name, first[1]);
     const more = crossings === 1 ? '' : ` In all, ${crossings} bridges cross authentication.`;
     return [{ ...alarm, reason: alarm.reason + more }];
   }

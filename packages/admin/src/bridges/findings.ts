@@ -1,6 +1,5 @@
 // The bridge checks that a member runs for `doctor`. They read local state and need no quorum.
 import type { Sliced } from '@lockstep/model';
-import { SINCE } from '@lockstep/model';
 import type { Extension } from '@lockstep/state-machine';
 import type { Alarm, BridgeFindings } from '../api.ts';
 import type { LockMonitor } from '../locks/lock-monitor.ts';
@@ -79,28 +78,21 @@ function* storedFindings(
     const faults = spellingFaults(kinds, binding, isLiteral(replica.state, name));
     faults.push(...[nesting.faultOf(binding) ?? []].flat());
     if (faults.length > 0 && misspelled.length <= FINDINGS_MAX) {
-      misspelled.push(spellingAlarm(replica.state, name, faults));
+      misspelled.push(spellingAlarm(name, faults));
     }
     if (!mayCross(replica.state, name) && crossing.length <= FINDINGS_MAX) {
       const text = yield* fullCrossingOf(replica.state, kinds, cluster, binding);
-      if (text !== undefined) crossing.push(crossingAlarm(replica.state, name, text));
+      if (text !== undefined) crossing.push(crossingAlarm(name, text));
     }
     for (const { keyspace, location } of unserved.length <= FINDINGS_MAX ? places : []) {
       const { state } = replica;
       const claims = kinds
         .get(keyspace)!
         .unserved?.(state, location, isPattern(name), UNSERVED_MAX);
-      unserved.push(...(claims ?? []).map((claim) => unservedAlarm(state, claim)));
+      unserved.push(...(claims ?? []).map((claim) => unservedAlarm(claim)));
       yield;
     }
     yield;
-  }
-  const { state } = replica;
-  const tolerated =
-    state.featureLevel < SINCE.strictBridges ? (state.foreseenClaims?.() ?? []) : [];
-  for (const claim of tolerated.filter(({ lastAt }) => state.time - lastAt < REFUSAL_FINDING_MS)) {
-    const alarm = unservedAlarm(state, claim);
-    if (!unserved.some(({ reason }) => reason === alarm.reason)) unserved.push(alarm);
   }
   return [...unserved, ...misspelled, ...crossing];
 }

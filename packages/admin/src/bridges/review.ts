@@ -45,7 +45,7 @@ function reviewSpelling(binding: Binding, review: Review): string[] {
   const { cause, fix, mayBeMeant } = combined(faults);
   const hint = fix + (mayBeMeant ? ', or pass --literal if clients use it as written' : '');
   if (!isStored) throw new ApiError(400, cause, hint);
-  const { reason } = spellingAlarm(replica.state, binding.name, faults);
+  const { reason } = spellingAlarm(binding.name, faults);
   return [`${reason} Remove it and ${hint}.`];
 }
 
@@ -63,11 +63,11 @@ function nestingFaults(kinds: PlaceKinds, binding: Binding, others: Binding[]): 
 async function reviewAuthentication(binding: Binding, review: Review): Promise<string[]> {
   const { replica, kinds, monitor, call, allowed, isStored } = review;
   if (monitor === undefined || allowed & Allowance.CrossAuthentication) return [];
-  const { known, tooOld, unheard } = await monitor.survey();
+  const { known, unheard } = await monitor.survey();
   const crossing = await inSlices(call, fullCrossingOf(replica.state, kinds, known, binding));
   if (isStored) {
     if (crossing === undefined) return [];
-    const { reason } = crossingAlarm(replica.state, binding.name, crossing);
+    const { reason } = crossingAlarm(binding.name, crossing);
     return [`${reason} If this is intended, add --cross-authentication.`];
   }
   if (crossing !== undefined) {
@@ -76,13 +76,6 @@ async function reviewAuthentication(binding: Binding, review: Review): Promise<s
       `this bridge would cross authentication: ${crossing}`,
       'pass --cross-authentication to let the clients of every place read, take and break the ' +
         'lock, or leave a protocol out with --without (docs/operations/security.md#bridges)',
-    );
-  }
-  if (tooOld.length > 0) {
-    throw new ApiError(
-      409,
-      `authentication cannot be checked on ${tooOld.join(', ')}, whose release does not report it`,
-      'finish upgrading the members, or pass --cross-authentication',
     );
   }
   return unheard.map(

@@ -1,5 +1,4 @@
 import type { ByteString } from '@lockstep/model';
-import { SINCE } from '@lockstep/model';
 import { commandLine } from '@lockstep/model/names';
 import { caughtUp, keyBytes, keyText, type Replica, submitted } from '@lockstep/replica';
 import {
@@ -15,7 +14,6 @@ import {
   encodeUnbind,
 } from '@lockstep/state-machine';
 import type { Bridge, BridgeChangeReply, BridgeKey, BridgeList } from '../api.ts';
-import { onceLevelRises, requireLevel } from '../feature-level.ts';
 import { type ApiCall, ApiError, type ApiRoute } from '../route.ts';
 import { isLiteral, mayCross } from './alarms.ts';
 import type { BridgeMonitor } from './bridge-monitor.ts';
@@ -70,7 +68,6 @@ export function bridgeRoutes(
     const name = keyBytes(text);
     const asked = allowancesIn(call.body);
     await caughtUp(replica);
-    requireLevel(replica.state, SINCE.bridges);
     const run = async (act: string, command: Uint8Array): Promise<boolean> => {
       const outcome = await applied(replica, command);
       if (outcome.kind === 'unchanged') return false;
@@ -81,11 +78,10 @@ export function bridgeRoutes(
     };
     const places = replica.state.get(BRIDGE_BINDINGS, name)?.value;
     const stored = places && { name, places };
-    const canAllow = replica.state.featureLevel >= SINCE.strictBridges;
     const allow = async (): Promise<boolean> => {
       const bits = asked & ~allowancesOf(replica.state, name);
       const what = bits & Allowance.CrossAuthentication ? 'crossing authentication' : 'spelling';
-      return bits !== 0 && canAllow && run(`allow ${what} of bridge`, encodeAllow(name, bits));
+      return bits !== 0 && run(`allow ${what} of bridge`, encodeAllow(name, bits));
     };
 
     if (action === 'add') {
@@ -95,12 +91,6 @@ export function bridgeRoutes(
       const warnings = await reviewBinding(binding, review);
       const changed = stored === undefined && (await run('add bridge', encodeBind(binding)));
       await allow();
-      if (asked !== 0 && !canAllow) {
-        warnings.push(
-          'What you allowed cannot be recorded yet. To end the warnings about this bridge, ' +
-            `repeat this command ${onceLevelRises(replica.state)}.`,
-        );
-      }
       return { bridge: shown(binding), changed, keys: keysOf(binding), warnings };
     }
     if (stored === undefined) throw errorOf({ kind: 'unknown' }, name);
@@ -108,7 +98,6 @@ export function bridgeRoutes(
       return { bridge: shown(stored), changed: await run('remove bridge', encodeUnbind(name)) };
     }
     if (asked === 0) throw new ApiError(400, 'allow needs --cross-authentication or --literal');
-    requireLevel(replica.state, SINCE.strictBridges);
     const changed = await allow();
     return { bridge: shown(stored), changed };
   }

@@ -3,7 +3,6 @@ import {
   annotated,
   type ByteString,
   fromByteString,
-  SINCE,
   toByteString,
   utf8Bytes,
   utf8Text,
@@ -53,7 +52,7 @@ export function withAdminAuthor(
   condition: Condition | undefined,
 ): Uint8Array {
   const { state } = replica;
-  if (state.featureLevel < SINCE.storedChanges || trackedOf(state).length === 0) return command;
+  if (trackedOf(state).length === 0) return command;
   const author = encodeAuthor(authorOf(replica, caller.client, caller));
   return annotated(command, encodeAnnotation(author, condition));
 }
@@ -74,8 +73,7 @@ export function authorAdder(
   const known = new WeakMap<Client, Known>();
   return (command, client) => {
     const { connection, tenant } = client;
-    if (!protocols.has(connection.protocol) || replica.state.featureLevel < SINCE.storedChanges)
-      return command;
+    if (!protocols.has(connection.protocol)) return command;
     const { user, name, library } = connection.describe();
     let one = known.get(client);
     if (

@@ -1,4 +1,4 @@
-import { LIMITS, SINCE } from '@lockstep/model';
+import { LIMITS } from '@lockstep/model';
 import { caughtUp, type KeyStore, keyBytes, keyText, submitted } from '@lockstep/replica';
 import {
   encodeTrack,
@@ -9,7 +9,6 @@ import {
 } from '@lockstep/state-machine';
 import { reasonOf } from '../audit.ts';
 import type { ClusterMonitor } from '../cluster-monitor.ts';
-import { requireLevel } from '../feature-level.ts';
 import { reasonText } from '../history/gap-reasons.ts';
 import { FOREVER } from '../history/question.ts';
 import { checkWritable, storeNamed, submitWrite } from '../keys/key-access.ts';
@@ -82,10 +81,7 @@ class Changes {
     this.#awaitMembers = cluster.clients?.calls.declare(
       'catch up',
       () => caughtUp(monitor.replica),
-      {
-        level: SINCE.storedChanges,
-        waitMs: CATCH_UP_MS,
-      },
+      CATCH_UP_MS,
     );
   }
 
@@ -109,7 +105,6 @@ class Changes {
     if (!store.settings) throw new ApiError(400, `${store.name} cannot be tracked`);
     if (spaceOf(store)?.isTree && !prefix.startsWith('/'))
       throw new ApiError(400, `a ${store.name} prefix begins with a slash`);
-    requireLevel(replica.state, SINCE.trackedPrefixes);
     const outcome = await submitted(
       replica,
       encodeTrack({ keyspace: store.keyspace.id, prefix, removes }),
@@ -134,7 +129,6 @@ class Changes {
     const { replica } = this.#monitor;
     const [store, scope] = this.#scopeOf(call, call.body);
     await caughtUp(replica);
-    requireLevel(replica.state, SINCE.storedChanges);
     if (!keepsVersions(replica.state, store.keyspace))
       throw new ApiError(400, `the changes of ${store.name} cannot be erased`);
     const misses = new NearMisses(replica, this.#search, store);
@@ -212,7 +206,7 @@ class Changes {
         ...(await new NearMisses(replica, this.#search, store).explain(call, target)),
       };
     if (call.tenant) for (const { key } of writes) checkWritable(call.tenant, store, key);
-    const command = store.settings!.encode(writes, replica.state.featureLevel);
+    const command = store.settings!.encode(writes);
     if (command.length > LIMITS.commandBytesMaxEtcd) throw tooLarge();
     if (!applies) return plan;
     // The command compares only the keys that it writes. This covers the others, and all ACLs.

@@ -1,5 +1,5 @@
 // Questions to all members. They travel as gossip, outside the log, so they need no quorum.
-import { type Clock, type MemberId, SINCE, utf8Bytes, utf8Text } from '@lockstep/model';
+import { type Clock, type MemberId, utf8Bytes, utf8Text } from '@lockstep/model';
 import { backgroundSink, memberName, type Replica } from '@lockstep/replica';
 import { hasStarted, type MemberRecord } from '@lockstep/state-machine';
 import type { MissingMember } from '../api.ts';
@@ -17,12 +17,6 @@ export interface Answers<A> {
   /** This member's answer comes first. */
   readonly answers: readonly A[];
   readonly missing: MissingMember[];
-}
-
-interface CallRules {
-  /** Members that know only lower feature levels do not answer. */
-  readonly level: number;
-  readonly waitMs: number;
 }
 
 type Answerer = (question: never) => Promise<unknown>;
@@ -55,27 +49,23 @@ export class MemberCalls {
   declare<Q, A>(
     kind: string,
     answerer: (question: Q) => Promise<A>,
-    rules: CallRules = { level: SINCE.memberCalls, waitMs: WAIT_MS },
+    waitMs = WAIT_MS,
   ): (question: Q) => Promise<Answers<A>> {
     this.#answerers.set(kind, answerer);
     return async (question) => {
       const [others, own] = await Promise.all([
-        this.#ask<A>(kind, question, rules),
+        this.#ask<A>(kind, question, waitMs),
         answerer(question),
       ]);
       return { answers: [own, ...others.answers], missing: others.missing };
     };
   }
 
-  async #ask<A>(
-    kind: string,
-    question: unknown,
-    { level, waitMs }: CallRules,
-  ): Promise<Answers<A>> {
+  async #ask<A>(kind: string, question: unknown, waitMs: number): Promise<Answers<A>> {
     const replica = this.#replica;
     const { state, member, incarnation } = replica;
     const others = state.members().filter((one) => one.id !== member && hasStarted(one));
-    const reasons = new Map(others.map((one) => [one.id, this.#obstacleOf(one, level)]));
+    const reasons = new Map(others.map((one) => [one.id, this.#obstacleOf(one)]));
     const awaited = new Set(others.map(({ id }) => id).filter((id) => !reasons.get(id)));
     const answers: A[] = [];
     const call = `${member}-${incarnation}-${++this.#calls}`;
@@ -112,10 +102,9 @@ export class MemberCalls {
     return { answers, missing };
   }
 
-  #obstacleOf({ id, featureLevel }: MemberRecord, level: number): string | undefined {
+  #obstacleOf({ id }: MemberRecord): string | undefined {
     const isConnected = this.#replica.status().peers.some((one) => one.id === id && one.connected);
-    if (!isConnected) return 'is not connected';
-    return featureLevel < level ? 'runs an older release' : undefined;
+    return isConnected ? undefined : 'is not connected';
   }
 
   async #receive(from: MemberId, topic: string, payload: Uint8Array): Promise<void> {

@@ -79,7 +79,6 @@ export function presentHolders(
   const { time, revision } = monitor.replica.state;
   if (source.inspector.summary(key, time, true)?.closed) return [];
   const tenant = monitor.tenants.tenantOf(source, key);
-  const { hasDigests } = monitor.recorder;
   return monitor.places
     .parties(source, key, time, 0)[0]
     .map(({ owner, token = 0, identifier = '', valueUse, isRestricted }) => ({
@@ -90,9 +89,8 @@ export function presentHolders(
       position: revision + 0.5,
       protocol: source.protocol,
       key: storedName(key),
-      owner:
-        hasDigests && valueUse === 'unknown' ? monitor.journal.digestOf(owner) : storedValue(owner),
-      valueUse: hasDigests ? valueUse : undefined,
+      owner: valueUse === 'unknown' ? monitor.journal.digestOf(owner) : storedValue(owner),
+      valueUse,
       token,
       details: isRestricted ? restricted([storedValue(identifier)]) : [storedValue(identifier)],
     }));

@@ -243,7 +243,7 @@ export function adapterJournal(monitor: LockMonitor, source: LockSource): LockJo
   }
   return {
     counts: source.recorded,
-    conceal: (value) => (monitor.recorder.hasDigests ? journal.digestOf(value) : value),
+    conceal: (value) => journal.digestOf(value),
     newest: (key, limit) => events(key, limit, [], 0),
     read(key, limit, isCancelled, done) {
       const [scan, owner] = scanOf(key, limit);

@@ -1,6 +1,5 @@
 import { hashOf, type JournalRecord, storedName, storedValue } from '@lockstep/journal';
 import type { ByteString } from '@lockstep/model';
-import { SINCE } from '@lockstep/model';
 import { keyBytes, keyText } from '@lockstep/replica';
 import { TENANTS } from '@lockstep/tenants';
 import { addressOf } from '../clients/identity.ts';
@@ -73,7 +72,6 @@ export function questionOf(monitor: LockMonitor, call: ApiCall): Question {
   if (before !== undefined && !/^\d{1,16}(-\d{1,10}){2}(-\d{1,16}-\d{1,16})?$/.test(before))
     throw new ApiError(400, 'before is not a cursor', 'pass the one from the previous answer');
   const cursor = before?.split('-').map(Number);
-  const isByTime = monitor.replica.state.featureLevel >= SINCE.historyByTime;
   const prefix = text('prefix');
   if (prefix && name) throw new ApiError(400, 'name cannot be combined with prefix');
   const sources = protocol === undefined ? monitor.sources : [requireSource(monitor, protocol)];
@@ -101,7 +99,7 @@ export function questionOf(monitor: LockMonitor, call: ApiCall): Question {
     after: number('after') ?? 0,
     token: number('token'),
     before: cursor?.slice(0, 4) as Candidate | undefined,
-    rankedUntil: cursor ? cursor[4] : isByTime ? FOREVER : undefined,
+    rankedUntil: cursor ? cursor[4] : FOREVER,
     holder: holder && keyText(storedValue(keyBytes(holder))),
     digest: digestOf(monitor, holder),
     lost: lost === '1' || lost === 'true',

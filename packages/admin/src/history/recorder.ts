@@ -1,5 +1,5 @@
 import { BLANK, type Journal, type JournalRecord, Kind, storedValue } from '@lockstep/journal';
-import { type ByteString, LeaseKind, SINCE, type Token } from '@lockstep/model';
+import { type ByteString, LeaseKind, type Token } from '@lockstep/model';
 import type { LockEnding, Replica } from '@lockstep/replica';
 import type { AppliedTransaction, LeaseEndedEvent } from '@lockstep/state-machine';
 import { lastRenewalOf } from '@lockstep/state-machine';
@@ -48,10 +48,6 @@ export class Recorder {
     this.#applying = applying;
     this.#tenantOf = tenantOf;
     this.wallTimes.note(replica.state.time, replica.state.wall);
-  }
-
-  get hasDigests(): boolean {
-    return this.#replica.state.featureLevel >= SINCE.historyDigests;
   }
 
   /** How long the last `ms` of cluster time before this transaction took by the wall clock. */
@@ -109,7 +105,7 @@ export class Recorder {
     record.protocol = source.protocol;
     record.key = key;
     record.owner = owner;
-    record.valueUse = valueUse && !isBridged && this.hasDigests ? valueUse : undefined;
+    record.valueUse = valueUse && !isBridged ? valueUse : undefined;
     record.tenantName = tenant?.name ?? '';
     record.details = details;
     const isNew = this.#journal.append(record);

@@ -10,7 +10,7 @@ import {
   storedName,
 } from '@lockstep/journal';
 import { paced } from '@lockstep/listener';
-import { mapSliced, SINCE, type Sliced } from '@lockstep/model';
+import { mapSliced, type Sliced } from '@lockstep/model';
 import { memberName } from '@lockstep/replica';
 import type { MissingMember } from '../api.ts';
 import type { Answers, MemberCalls } from '../clients/member-calls.ts';
@@ -43,14 +43,13 @@ export class HistorySearch {
   /** Without `calls`, it knows only this member's journal. */
   constructor(monitor: LockMonitor, calls?: MemberCalls) {
     this.#monitor = monitor;
-    const rules = { level: SINCE.lockHistory, waitMs: SEARCH_MS + 1000 };
     function declare<Q, A>(kind: string, answer: (question: Q) => Promise<A>): Ask<Q, A> {
       const own = async (question: Q) => ({
         ...(await answer(question)),
         member: monitor.replica.member,
       });
       return (
-        calls?.declare(kind, own, rules) ??
+        calls?.declare(kind, own, SEARCH_MS + 1000) ??
         (async (question) => ({ answers: [await own(question)], missing: [] }))
       );
     }

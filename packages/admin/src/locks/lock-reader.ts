@@ -6,7 +6,6 @@ import type { ClientIdentity } from '../api.ts';
 import { type ApiCall, passesAcls } from '../route.ts';
 
 export interface LockReader {
-  /** Absent in a question from a member of 0.8.0. */
   readonly passesAcls?: boolean;
   readonly tenant: { readonly name: string } | undefined;
 }

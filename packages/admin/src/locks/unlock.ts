@@ -1,14 +1,6 @@
-import {
-  type ByteString,
-  fromByteString,
-  markOfEtcdHolder,
-  SINCE,
-  WITH_ETCD_LOCK,
-} from '@lockstep/model';
+import { type ByteString, fromByteString, markOfEtcdHolder, WITH_ETCD_LOCK } from '@lockstep/model';
 import { caughtUp } from '@lockstep/replica';
-import { levelHold } from '@lockstep/state-machine';
 import type { Lock, UnlockReply } from '../api.ts';
-import { requireLevel } from '../feature-level.ts';
 import { wholeNumber } from '../replica-calls.ts';
 import { type ApiCall, ApiError } from '../route.ts';
 import { mayNotChange, submitAsCaller } from '../tenants/tenant-writes.ts';
@@ -38,12 +30,6 @@ export async function unlock(monitor: LockMonitor, call: ApiCall): Promise<Unloc
   const { replica } = monitor;
   const clusterMs = await caughtUp(replica);
   await monitor.loaded();
-  if (replica.state.featureLevel < SINCE.forcedRelease) {
-    if (levelHold(replica.state)) requireLevel(replica.state, SINCE.forcedRelease);
-    const hint =
-      "start or upgrade them, or delete the holder's key with that protocol's own client";
-    throw new ApiError(409, 'unlock needs every member to have started with this release', hint);
-  }
   const { tenant } = call;
   const name = await wholeName(monitor, call, given);
   const visible = monitor.sources

@@ -47,7 +47,7 @@ export interface ClientGroup {
   readonly member: string;
   readonly protocol: string;
   readonly address: string;
-  /** The secret that they use. Absent for a certificate, and from a member of release 0.4.0. */
+  /** The secret that they use. Absent for a certificate. */
   readonly secretId?: number;
   readonly connections: number;
   readonly watches: number;

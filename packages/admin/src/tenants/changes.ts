@@ -4,7 +4,7 @@ import {
   isOwnUser,
   isTrustRestricted,
 } from '@lockstep/listener';
-import { type Clock, LockstepError, printable, type Random, SINCE } from '@lockstep/model';
+import { type Clock, LockstepError, printable, type Random } from '@lockstep/model';
 import { caughtUp, type Replica, submitted } from '@lockstep/replica';
 import {
   belowUse,
@@ -25,7 +25,6 @@ import {
 } from '@lockstep/tenants';
 import { type AdministrativeAct, reasonOf } from '../audit.ts';
 import type { MemberCalls } from '../clients/member-calls.ts';
-import { requireLevel } from '../feature-level.ts';
 import { isTrustedUnnamed, NAME_ADMINISTRATORS } from '../guard.ts';
 import { inSlices } from '../replica-calls.ts';
 import { type ApiCall, ApiError } from '../route.ts';
@@ -161,7 +160,6 @@ export class TenantChanges {
 
   async #prepare(needsEnforcement: boolean): Promise<void> {
     await caughtUp(this.#replica);
-    requireLevel(this.#replica.state, SINCE.tenants);
     if (this.#replica.state.tenants === undefined)
       throw new ApiError(409, 'no adapter of this member supports tenants');
     const open = needsEnforcement ? this.#options.unconfined() : [];

@@ -1,6 +1,6 @@
 // Turns the body of `POST /api/tenants` into a change.
 
-import { printable, SINCE } from '@lockstep/model';
+import { printable } from '@lockstep/model';
 import { keyBytes } from '@lockstep/replica';
 import type { StateView } from '@lockstep/state-machine';
 import {
@@ -11,7 +11,6 @@ import {
   type TenantChange,
   tenantsOf,
 } from '@lockstep/tenants';
-import { requireLevel } from '../feature-level.ts';
 import { wholeNumber } from '../replica-calls.ts';
 import { type ApiCall, ApiError } from '../route.ts';
 import type { TenantRequest } from './api.ts';
@@ -60,7 +59,7 @@ export function changeOf(state: StateView, body: Body): TenantChange {
       ({ space, prefix, isReadOnly }) =>
         space === one.space && (isReadOnly ? one.prefix === prefix : one.prefix.startsWith(prefix)),
     );
-  const database = databaseIn(state, body);
+  const database = databaseIn(body);
   const defaults = isNew
     ? defaultPrefixes(state, name, database !== undefined).filter((one) => !isReplaced(one))
     : [];
@@ -95,7 +94,7 @@ export function widened(state: StateView, name: string, added: readonly Prefix[]
   );
 }
 
-function databaseIn(state: StateView, body: Body): TenantChange['database'] {
+function databaseIn(body: Body): TenantChange['database'] {
   const number = wholeNumber('redisDatabase', body.redisDatabase);
   const { adoptKeys = false } = body;
   if (typeof adoptKeys !== 'boolean') throw new ApiError(400, 'adoptKeys must be true or false');
@@ -104,7 +103,6 @@ function databaseIn(state: StateView, body: Body): TenantChange['database'] {
       throw new ApiError(400, 'adopting keys needs a database', 'add --redis-database');
     return undefined;
   }
-  requireLevel(state, SINCE.tenantDatabases);
   return { number, adoptsKeys: adoptKeys };
 }
 

@@ -1,6 +1,6 @@
 // A tenant's commands carry its principal, so apply checks them like those of its other clients.
 
-import { decodeCommand, encodeCommand, SINCE } from '@lockstep/model';
+import { decodeCommand, encodeCommand } from '@lockstep/model';
 import { type Replica, submitted } from '@lockstep/replica';
 import {
   CHANGED_MEANWHILE,
@@ -11,7 +11,6 @@ import {
 import { reasonOf } from '../audit.ts';
 import { withAdminAuthor } from '../changes/authors.ts';
 import { AdminCaller } from '../clients/admin-caller.ts';
-import { requireLevel } from '../feature-level.ts';
 import { type ApiCall, ApiError } from '../route.ts';
 import type { TenantCaller } from './tenant-scope.ts';
 
@@ -32,7 +31,6 @@ export async function submitAsCaller(
   const caller = new AdminCaller(request, reasonOf(body.reason));
   const withAuthor = (bare: Uint8Array) => withAdminAuthor(replica, bare, caller, condition);
   if (tenant === undefined) return submitted(replica, withAuthor(command), caller);
-  requireLevel(replica.state, SINCE.tenantWrites);
   if (tenant.principal === undefined) throw mayNotChange(tenant, 'anything');
   const own = withAuthor(encodeCommand({ ...decodeCommand(command), principal: tenant.principal }));
   const flow = caller.client!.newFlow();

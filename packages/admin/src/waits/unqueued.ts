@@ -1,6 +1,5 @@
 // Asks all members which of their clients wait for a lock outside its queue.
 import type { ByteString } from '@lockstep/model';
-import { SINCE } from '@lockstep/model';
 import type { LockParty, Replica, UnqueuedWaiter } from '@lockstep/replica';
 import type { ClientIdentity } from '../api.ts';
 import { identityOf } from '../clients/identity.ts';
@@ -47,9 +46,5 @@ export function declareUnqueued(
     return found;
   }
   const ask = calls.declare('find waiters', answer);
-  return async (question) => {
-    // An older member would not answer, and every listing would wait for it.
-    const isKnown = replica.state.featureLevel >= SINCE.waiterCalls;
-    return isKnown ? (await ask(question)).answers.flat() : answer(question);
-  };
+  return async (question) => (await ask(question)).answers.flat();
 }

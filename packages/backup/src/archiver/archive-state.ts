@@ -182,8 +182,7 @@ export class ArchiveState {
     const { log, listing } = this.jobs;
     if (this.hasFailed || log.isStalled || listing.isStalled) return Rank.Failing;
     if (end !== undefined && !this.continues(end)) return Rank.LacksLog;
-    const hasOlderPeer = this.peers.reports.some(({ checks }) => checks === undefined);
-    return hasOlderPeer && this.seesTimeline ? Rank.Preferred : Rank.Able;
+    return Rank.Able;
   }
 
   get hasFailed(): boolean {

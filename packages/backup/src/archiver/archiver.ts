@@ -24,10 +24,16 @@ export class Archiver {
   #timer: Timer;
   #isClosed = false;
   #hadFailed = false;
+  /** Undefined until a new member has the cluster's state. */
+  #level: number | undefined;
+  /** A snapshot from here on spares a restore the entries of the lower feature level. */
+  #levelIndex = 0;
 
   constructor(options: ArchiverOptions) {
     this.#state = new ArchiveState(options);
     this.#writer = new ArchiveWriter(this.#state);
+    const { appliedIndex, featureLevel } = options.replica.state;
+    if (appliedIndex > 0) this.#level = featureLevel;
     this.#timer = options.clock.setTimer(TICK_MS, () => this.#tick());
   }
 
@@ -66,6 +72,7 @@ export class Archiver {
       for (const job of Object.values(state.jobs)) job.endPause();
     this.#hadFailed = state.hasFailed;
     state.exchange();
+    if (replica.joined) this.#followLevel();
     if (this.#hasRepairLasted) this.#writer.repaired.pauseMs = 0;
     const isStarting = clock.monotonicMs() - state.startedMs < START_MS;
     if (isStarting && replica.state.members().length > 1) return;
@@ -87,6 +94,12 @@ export class Archiver {
     const store = (run: Run) => this.#writer.storeSnapshot(run, () => this.#isSnapshotDue);
     if (!this.#isSnapshotDue) snapshot.failure = undefined;
     else void snapshot.start(store).then(() => this.#startChecks());
+  }
+
+  #followLevel(): void {
+    const { appliedIndex, featureLevel } = this.#state.options.replica.state;
+    if (featureLevel > (this.#level ?? featureLevel)) this.#levelIndex = appliedIndex;
+    this.#level = featureLevel;
   }
 
   #startChecks(): void {
@@ -127,6 +140,7 @@ export class Archiver {
       return false;
     if (snapshot === undefined || end === undefined || isBroken(state.progress!)) return true;
     if (replica.state.appliedIndex <= snapshot.last) return false;
+    if (snapshot.last < this.#levelIndex) return true;
     if (keys !== state.keys || !(state.continues(end) || state.continues(snapshot))) return true;
     const isUnchanged = replica.state.revision === snapshot.revision;
     const ageMs = Math.abs(replica.state.wall - snapshot.wallMax);

@@ -4,17 +4,13 @@ import { parsePieceName, parseTimeline } from '../format/index.ts';
 import type { CheckTimes } from './checks.ts';
 import { type Progress, pointOf } from './progress.ts';
 
-/** Releases up to 0.3.0 ignore this topic. */
 const TOPIC = 'backup';
 const REPORT_MS = 2000;
 /** A member that has just connected has this long to report. */
 const SILENCE_MS = 10_000;
 
-/**
- * How well a member can upload. The lowest goes first. `Preferred` is `Able` beside members of
- * 0.4.0, which would not check the archive.
- */
-export const Rank = { Preferred: -1, Able: 0, LacksLog: 1, Failing: 2, Differs: 3 } as const;
+/** How well a member can upload. The lowest goes first. */
+export const Rank = { Able: 0, LacksLog: 1, Failing: 2, Differs: 3 } as const;
 
 /** What each member with a backup gossips, as JSON. */
 export interface Report {
@@ -22,7 +18,7 @@ export interface Report {
   /** See `keysOf`. */
   readonly keys: string;
   readonly progress?: Progress | undefined;
-  /** Sent as ages, and received as times on this member's clock. 0.4.0 sends none. */
+  /** Sent as ages, and received as times on this member's clock. */
   readonly checks?: CheckTimes | undefined;
 }
 

@@ -2,7 +2,7 @@ import { PIPELINE, type PipelineRequest, type TxnRequest, type TxnResponse } fro
 import type { Channel, Metadata, Stream } from './channel.ts';
 import { type Outcome, status } from './failure.ts';
 
-/** Lockstep's stream of transactions. etcd, and Lockstep before 0.7, do not offer it. */
+/** Lockstep's stream of transactions. etcd does not offer it. */
 export class Pipeline {
   state: 'opening' | 'open' | 'ended' | 'not-offered' = 'opening';
   /** Resolves when the state is no longer `opening`. */

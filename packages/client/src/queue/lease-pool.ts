@@ -1,5 +1,5 @@
 // Contenders with the same TTL and margin share a lease, and their keys are NAME/LEASE-NUMBER.
-// Older servers list and bridge only NAME/LEASE. There a lease serves one contender after another.
+// On etcd the key is NAME/LEASE, and a lease serves one contender after another.
 import { clock } from '../async/clock.ts';
 import type { Claim } from './claim.ts';
 import type { Context } from './context.ts';

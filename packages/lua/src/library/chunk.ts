@@ -41,9 +41,9 @@ export interface RunOptions {
   readonly allowance?: Allowance;
   /** Supplies math.random's 32-bit seed, and is called only if needed. The default seed is 0. */
   readonly seed?: () => number;
-  /** If false, steps are counted as in release 0.1.0, which lets some scripts run for hours. */
+  /** If false, steps are counted as at feature level 1, which lets some scripts run for hours. */
   readonly surcharges?: boolean;
-  /** If false, one key such as 0 makes every use of its table cost more, as in release 0.7.0. */
+  /** If false, one key such as 0 makes every use of its table cost more, as below level 8. */
   readonly chargesByKey?: boolean;
   /** Available to host functions as `state.host`. */
   readonly host?: unknown;

@@ -78,7 +78,7 @@ export class LuaState {
     if (this.steps < 0) throw new LuaBudgetError('steps');
   }
 
-  /** Like `charge`, for work that release 0.1.0 undercharged. */
+  /** Like `charge`, for work that feature level 1 undercharges. */
   surcharge(steps: number): void {
     if (this.surcharges) this.charge(steps);
   }

@@ -69,7 +69,7 @@ export class Arrivals {
   }
 
   /**
-   * The strict rule and older leaders also judge callers that wait. On a healthy member, their wait
+   * The strict rule also judges callers that wait. On a healthy member, their wait
    * behind other requests does not count, or the end of every long pipeline would be late.
    */
   counted(read: Arrival | undefined, nowMs: number): Arrival {

@@ -54,8 +54,8 @@ export function decodePosition(bytes: Uint8Array): CheckpointPosition {
   }
   const [index, term] = [reader.varint(), reader.varint()];
   const configuration = readConfiguration(reader);
-  // Rows of release 0.1.0 have no checksum and list only voters. Any other list may be a checksum
-  // misread after a corrupt count.
+  // A row without a checksum is from level 1, and lists only voters. Any other list may be a
+  // checksum misread after a corrupt count.
   const { votersOutgoing, learners, learnersNext } = configuration;
   const hasVotersOnly = votersOutgoing.length + learners.length + learnersNext.length === 0;
   if (reader.remaining > 0 || !hasVotersOnly) verifyChecksum(bytes);
@@ -225,6 +225,12 @@ export class CheckpointWriter implements CheckpointSink {
   drain(done: () => void): void {
     invariant(this.#idle === undefined, 'the checkpoint writer drains once at a time');
     this.#idle = done;
+    this.#reportWanted = true;
+    this.#flush();
+  }
+
+  /** Writes a batch without waiting, and reports it as durable. */
+  syncSoon(): void {
     this.#reportWanted = true;
     this.#flush();
   }

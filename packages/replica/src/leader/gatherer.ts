@@ -5,14 +5,11 @@ import {
   probe,
   REPORT_MS,
   type RenewalGroup,
-  SINCE,
   type Timer,
 } from '@lockstep/model';
 import { LATE_REQUEST_AGE_OPTION, LATE_REQUESTS_OPTION } from '@lockstep/state-machine';
 import type { Data, Requests } from '../host.ts';
 import { DOUBTS, encodeDoubts } from '../requests/departures.ts';
-import type { Withdrawal } from '../requests/forwarder.ts';
-import { DEPARTURES, encodeDepartures } from '../requests/legacy.ts';
 import type { EntryTimes, Proposer } from '../requests/proposer.ts';
 import type { ClusterClock } from './cluster-clock.ts';
 import { tickDue } from './leadership.ts';
@@ -87,17 +84,6 @@ export class Gatherer {
     this.#host.wake();
   };
 
-  get #datesRuns(): boolean {
-    return this.#host.machine.featureLevel >= SINCE.overtaking;
-  }
-
-  /** Which late commands of departed callers are not sent, because apply cannot judge them. */
-  get #withdrawal(): Withdrawal {
-    const { machine } = this.#host;
-    if (!this.#datesRuns || machine.option(LATE_REQUESTS_OPTION) === 'strict') return 'all';
-    return machine.featureLevel < SINCE.lateHolds ? 'takers' : 'none';
-  }
-
   stop(): void {
     this.#renewalTimer?.cancel();
     this.#entryTimer?.cancel();
@@ -158,16 +144,9 @@ export class Gatherer {
     const silentAgeMs = machine.option(LATE_REQUEST_AGE_OPTION);
     const circumstances = { nowMs, silentAgeMs, disruptedMs: arrivals.disruptedMs };
     const departures = forwarder.reports.take(forwarder.incarnation, circumstances);
-    if (departures === undefined || !this.#datesRuns) return;
+    if (departures === undefined) return;
     if (leader === settings.member) this.#proposer.queue.departed(leader, departures);
-    else if (machine.featureLevel >= SINCE.orderedRenewals)
-      outbox.add(leader, { kind: 'gossip', topic: DOUBTS, payload: encodeDoubts(departures) });
-    else
-      outbox.add(leader, {
-        kind: 'gossip',
-        topic: DEPARTURES,
-        payload: encodeDepartures(departures),
-      });
+    else outbox.add(leader, { kind: 'gossip', topic: DOUBTS, payload: encodeDoubts(departures) });
   }
 
   #wakeIn(ms: number): void {
@@ -179,16 +158,17 @@ export class Gatherer {
 
   /** Takes this member's commands for the leader, as many as fit into a frame. */
   #takeRuns(leader: MemberId, nowMs: number): void {
-    const { forwarder, outbox, settings, arrivals } = this.#host;
+    const { forwarder, outbox, settings, arrivals, machine } = this.#host;
     if (!forwarder.hasMore) return;
+    const isStrict = machine.option(LATE_REQUESTS_OPTION) === 'strict';
     // A healthy member withdraws nothing, or it would cut off a load whose client has exited.
     const lateBeforeMs = Math.min(arrivals.disruptedMs, nowMs - LATE_MS);
     let bytesLeft = FORWARD_RUN_BYTES_MAX;
     let commandsLeft = FORWARD_RUN_COMMANDS_MAX;
     while (bytesLeft > 0 && commandsLeft > 0) {
-      const run = forwarder.peek(leader, bytesLeft, commandsLeft, lateBeforeMs, this.#withdrawal);
+      const run = forwarder.peek(leader, bytesLeft, commandsLeft, lateBeforeMs, isStrict);
       if (run === undefined) return;
-      const arrival = this.#datesRuns ? forwarder.arrivalOf(run) : undefined;
+      const arrival = forwarder.arrivalOf(run);
       if (leader === settings.member) this.#proposer.queue.push(run, arrival, nowMs);
       else outbox.add(leader, { kind: 'forward', run, arrival });
       bytesLeft -= forwarder.markSent(run, nowMs) + 8 * run.commands.length;

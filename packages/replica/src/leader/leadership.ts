@@ -1,13 +1,13 @@
 import { EntryKind, encodeEntry, entryStamps, type MemberId, probe } from '@lockstep/model';
 import type { Entry } from '@lockstep/raft';
-import { encodeRaiseFeatureLevel, type StateMachine } from '@lockstep/state-machine';
+import type { StateMachine } from '@lockstep/state-machine';
 import type { Engine } from '../engine.ts';
 import type { Host, Requests } from '../host.ts';
 import type { Contact } from '../membership/contact.ts';
 import { dueMemberRenewals } from '../membership/member-lease.ts';
 import type { Proposer } from '../requests/proposer.ts';
 import type { ClusterClock } from './cluster-clock.ts';
-import { dueFeatureLevel, initialLevelCommands, type LevelSupport } from './feature-level.ts';
+import { dueLevelCommand, initialLevelCommand, type LevelSupport } from './feature-level.ts';
 
 export interface TermStartHost extends Host {
   readonly clusterClock: ClusterClock;
@@ -39,10 +39,10 @@ export function termStartEntry(
 function firstCommands(host: TermStartHost): readonly Uint8Array[] {
   const { options, machine, met } = host;
   const { restored } = options;
-  const level = initialLevelCommands([options, ...met.values()]);
+  const level = initialLevelCommand([options, ...met.values()]);
   const seeds = machine.appliedIndex === 0 ? (options.formation ?? []) : undefined;
-  if (machine.appliedIndex !== restored?.index) return seeds ? [...seeds, ...level] : [];
-  return [...(seeds ?? []), ...restored.commands(machine, host.wallMs(host.nowMs)), ...level];
+  if (machine.appliedIndex !== restored?.index) return seeds ? [...seeds, level] : [];
+  return [...(seeds ?? []), ...restored.commands(machine, host.wallMs(host.nowMs)), level];
 }
 
 /** True if due expiry, compaction or the freeing of a cleared keyspace needs an empty entry. */
@@ -76,10 +76,10 @@ export class LeaderDuties {
         proposer.takeRenewals(group);
         this.#renewedUpTo = engine.lastIndex + 1;
       }
-      const level = dueFeatureLevel(machine, [options, ...links.values()]);
-      if (level !== undefined) {
+      const raise = dueLevelCommand(machine, engine.term, [options, ...links.values()]);
+      if (raise !== undefined) {
         probe('feature level raised');
-        proposer.takeOwn(encodeRaiseFeatureLevel(level));
+        proposer.takeOwn(raise);
         this.#renewedUpTo = engine.lastIndex + 1;
       }
     }

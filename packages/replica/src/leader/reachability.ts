@@ -3,7 +3,6 @@ import {
   LeaseKind,
   type MemberId,
   NONE,
-  SINCE,
   UNREACHABLE_ELECTIONS,
   withItem,
 } from '@lockstep/model';
@@ -93,7 +92,6 @@ export class Reachability {
 
   /** The members that an entry can name as unreachable. */
   get #members(): readonly MemberId[] {
-    if (this.#host.machine.featureLevel < SINCE.overtaking) return NONE;
     const { voters, votersOutgoing, learners } = this.#host.configuration;
     const hasOthers = votersOutgoing.length + learners.length > 0;
     return hasOthers ? voters.concat(votersOutgoing, learners) : voters;

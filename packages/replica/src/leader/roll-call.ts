@@ -3,7 +3,7 @@
 import { type LinkInfo, type MemberId, utf8Bytes, utf8Text } from '@lockstep/model';
 import type { Host, Peers } from '../host.ts';
 
-/** The payload is the caller's incarnation and round. Older releases ignore both topics. */
+/** The payload is the caller's incarnation and round. */
 const CALL = ':roll-call';
 /** The topic ends with the caller's id, and the payload is that of the call. */
 const PRESENT = ':present ';

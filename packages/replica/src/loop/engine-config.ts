@@ -1,4 +1,4 @@
-import { type LinkInfo, type MemberId, probe, SINCE } from '@lockstep/model';
+import { type LinkInfo, type MemberId, probe } from '@lockstep/model';
 import type { Contradiction, RaftConfig } from '@lockstep/raft';
 import type { Data } from '../host.ts';
 import type { LeaderHealth } from '../leader/leader-health.ts';
@@ -43,9 +43,7 @@ export function engineConfigOf(host: EngineHost): RaftConfig {
     priorityOf: (id) => priorityOf(host.machine, id),
     applyLagMax: 10_000,
     isIdle: settings.deferralMs ? (id) => host.idleMembers.isIdle(id) : undefined,
-    takesNotices: (id) =>
-      host.machine.featureLevel >= SINCE.durableNotices &&
-      (host.links.get(id)?.featureLevel ?? 0) >= SINCE.durableNotices,
+    takesNotices: () => true,
     contradicted: (contradiction) => host.positions.contradicted(contradiction),
     mayVote: () => trust.mayVote,
   };

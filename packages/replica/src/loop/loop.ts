@@ -8,6 +8,7 @@ import {
   type Timer,
 } from '@lockstep/model';
 import type { Ready } from '@lockstep/raft';
+import { isBelowFloor } from '../leader/feature-level.ts';
 import { hastenFirstElection } from '../leader/first-election.ts';
 import { ApplyLag } from '../requests/apply-lag.ts';
 import { BusyHeartbeats } from './busy-heartbeats.ts';
@@ -218,7 +219,7 @@ export class Loop implements LoopInputs {
     const isBehind = more && Boolean(parts.clients?.count);
     this.#lag.update(appliedIndex, isBehind ? parts.applier.waiting : 0, nowMs);
     this.beforeReads();
-    parts.reader.applied(appliedIndex);
+    if (!isBelowFloor(parts.machine)) parts.reader.applied(appliedIndex);
     parts.transfers.settle(nowMs);
     this.afterIteration();
     this.#updateIdleness(nowMs);

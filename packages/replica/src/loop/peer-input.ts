@@ -12,7 +12,6 @@ import { hastenFirstElection } from '../leader/first-election.ts';
 import { LOG_REPAIR } from '../recovery/log-repair-message.ts';
 import type { ApplyLag } from '../requests/apply-lag.ts';
 import { DOUBTS, decodeDoubts } from '../requests/departures.ts';
-import { DEPARTURES, decodeDepartures } from '../requests/legacy.ts';
 import type { Parts } from './parts.ts';
 
 /** When its connection to the leader closes, a follower campaigns after 50–200 ms. */
@@ -150,8 +149,7 @@ export class PeerInput implements NetworkHandler {
         return;
       case 'gossip':
         if (message.topic === LOG_REPAIR) repair.received(link.member, message.payload);
-        else if (message.topic === DOUBTS || message.topic === DEPARTURES)
-          this.#doubts(link, message.topic, message.payload);
+        else if (message.topic === DOUBTS) this.#doubts(link, message.payload);
         else this.#gossip(link.member, message.topic, message.payload);
         return;
       default:
@@ -163,10 +161,9 @@ export class PeerInput implements NetworkHandler {
     }
   }
 
-  #doubts(link: LinkInfo, topic: string, payload: Uint8Array): void {
-    const decode = topic === DOUBTS ? decodeDoubts : decodeDepartures;
+  #doubts(link: LinkInfo, payload: Uint8Array): void {
     try {
-      this.#parts.proposer.queue.departed(link.member, decode(payload));
+      this.#parts.proposer.queue.departed(link.member, decodeDoubts(payload));
     } catch (error) {
       if (!(error instanceof BinaryFormatError)) throw error;
       const reason = `report from member ${link.member} is malformed: ${error.message}`;

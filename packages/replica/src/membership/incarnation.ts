@@ -6,7 +6,6 @@ import {
   LockstepError,
   type MemberId,
   probe,
-  SINCE,
 } from '@lockstep/model';
 import type { Configuration } from '@lockstep/raft';
 import type { CommandOutcome, HelloOutcome, StateMachine } from '@lockstep/state-machine';
@@ -21,7 +20,7 @@ const REFUSALS = {
 } as const satisfies Record<Exclude<HelloOutcome, 'accepted' | 'old'>, ErrorCode>;
 
 interface IncarnationHost extends Host, Requests {
-  readonly machine: Pick<StateMachine, 'lastSequence' | 'featureLevel'>;
+  readonly machine: Pick<StateMachine, 'lastSequence'>;
   readonly configuration: Configuration;
   readonly membership: { readonly isRemoved: boolean; readonly isDismissed: boolean };
   readonly positions: {
@@ -116,13 +115,12 @@ export class IncarnationKeeper {
 
   /**
    * The ended incarnation applies nothing more, so its last sequence shows that no pending command
-   * was applied. Older levels cannot keep a waiting caller's command from ending a newer hold.
+   * was applied.
    */
   get #mayResubmit(): boolean {
     const { machine, forwarder, settings } = this.#host;
     const last = machine.lastSequence(settings.member, forwarder.incarnation);
-    const areVoid = last > 0 && last < forwarder.pending.first;
-    return areVoid && machine.featureLevel >= SINCE.closedPipelines;
+    return last > 0 && last < forwarder.pending.first;
   }
 
   #renewed(error: FileError | undefined, next: Incarnation): void {

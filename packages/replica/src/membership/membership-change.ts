@@ -1,4 +1,4 @@
-import { type Clock, LockstepError, type MemberId, type Random, SINCE } from '@lockstep/model';
+import { type Clock, LockstepError, type MemberId, type Random } from '@lockstep/model';
 import {
   addRefusal,
   encodeAddMember,
@@ -26,10 +26,7 @@ export function isPeerAddress(text: string): boolean {
   return port >= 1 && port <= 65_535 && URL.canParse(`ws://${text}`);
 }
 
-/**
- * What an operator may change of the cluster's members. `zookeeperServer` is stored in the record
- * once the feature level allows it, and makes a learner an observer.
- */
+/** What an operator may change of the members. `zookeeperServer` makes a learner an observer. */
 export type MembershipChange =
   | {
       readonly kind: 'add';
@@ -64,19 +61,18 @@ const SETTLE_MS_MAX = 10_000;
 export function changeMembership(
   replica: Replica,
   clock: Clock,
-  asked: MembershipChange,
+  change: MembershipChange,
   done: (result: MembershipResult) => void,
 ): void {
   const failed = (error: LockstepError): void => done({ kind: 'failed', error });
   replica.readIndex({
     reached: () => {
-      const change = atLevel(asked, replica.state.featureLevel);
       const reason = refusalOf(replica, change);
       if (reason !== undefined) {
         done({ kind: 'refused', reason });
         return;
       }
-      replica.submit(encode(change, replica.state.featureLevel), {
+      replica.submit(encode(change), {
         applied: (outcome) => {
           if (outcome.kind === 'void') {
             failed(new LockstepError('NO_LEADER'));
@@ -93,13 +89,7 @@ export function changeMembership(
   });
 }
 
-function atLevel(change: MembershipChange, level: number): MembershipChange {
-  if (level >= SINCE.observers || !('zookeeperServer' in change)) return change;
-  const { zookeeperServer: _, ...older } = change;
-  return older;
-}
-
-function encode(change: MembershipChange, level: number): Uint8Array {
+function encode(change: MembershipChange): Uint8Array {
   switch (change.kind) {
     case 'add':
       return encodeAddMember({ name: '', ...change });
@@ -108,7 +98,7 @@ function encode(change: MembershipChange, level: number): Uint8Array {
     case 'demote':
       return encodeUpdateMember({ ...change, learner: true });
     case 'remove':
-      return encodeRemoveMember(change.member, level);
+      return encodeRemoveMember(change.member);
     case 'describe':
     case 'update':
       return encodeUpdateMember(change);

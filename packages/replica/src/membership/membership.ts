@@ -8,7 +8,6 @@ import {
   NO_MEMBER,
   type PeerAddress,
   probe,
-  SINCE,
   utf8Bytes,
   utf8Text,
 } from '@lockstep/model';
@@ -153,7 +152,6 @@ export class MembershipKeeper {
       configuration,
       records,
       (id) => started.has(id) && this.catchUp.has(id),
-      machine.featureLevel >= SINCE.membership,
     );
     if (next === undefined || !this.#isSound(next, nowMs)) return;
     const leaves =

@@ -1,13 +1,12 @@
 import type { MemberId } from '@lockstep/model';
 import type { Configuration } from '@lockstep/raft';
 import type { MemberRecord } from '@lockstep/state-machine';
-import { oneVoter } from './legacy.ts';
 
 /**
  * The next step towards the configuration that the member records describe, if one is possible.
  * - A new member starts as a learner, and votes only once it `isReady` (thesis §4.2.1).
  * - Adding one voter is a simple change. Adding several or removing any uses a joint configuration
- *   (§4.3), which the next step leaves. Without `mayBeJoint`, voters change one at a time.
+ *   (§4.3), which the next step leaves.
  * - A leaving voter first becomes a learner, so it stays while its vote may be needed.
  * - The last voter stays.
  */
@@ -15,7 +14,6 @@ export function nextConfiguration(
   configuration: Configuration,
   records: readonly MemberRecord[],
   isReady: (id: MemberId) => boolean,
-  mayBeJoint = true,
 ): Configuration | undefined {
   const { voters, votersOutgoing, learners } = configuration;
   if (votersOutgoing.length > 0) return leaveJoint(configuration);
@@ -35,7 +33,6 @@ export function nextConfiguration(
     if (promoted.length === 1 && leaving.length === 0) {
       return { ...configuration, voters: staying, learners: rest };
     }
-    if (!mayBeJoint) return oneVoter(configuration, promoted[0] ?? leaving[0]!);
     return {
       voters: staying,
       votersOutgoing: voters,

@@ -1,4 +1,10 @@
-import { LockstepError, type MemberId, NO_MEMBER, probe } from '@lockstep/model';
+import {
+  FEATURE_LEVEL_FLOOR,
+  LockstepError,
+  type MemberId,
+  NO_MEMBER,
+  probe,
+} from '@lockstep/model';
 import type { StateReader } from '@lockstep/state-machine';
 import type { Handshake } from '@lockstep/transport';
 import type { Replica } from '../contract.ts';
@@ -57,18 +63,33 @@ export function isLedByAnother(
   return replica.inContact && leader !== NO_MEMBER && leader !== member;
 }
 
-/** The reason to refuse a peer that does not support the feature level, for the mesh's `verify`. */
+const STOP_ALL =
+  'or stop all members and start them with the new release (docs/operations/upgrade.md)';
+
+/**
+ * The reason to refuse a peer that does not support the feature level, or that keeps the cluster
+ * below the floor, for the mesh's `verify`. Both members log it.
+ */
 export function levelRefusal(
   featureLevel: number,
   { member, levels }: Pick<Handshake, 'member' | 'levels'>,
   name = `member ${member}`,
 ): string | undefined {
-  const { oldest, newest } = levels;
+  const { oldest, newest, held = newest } = levels;
   const clusterLevel = `the cluster is at ${featureLevel}`;
   if (newest < featureLevel) {
     probe('older software refused');
     return `${name} supports feature level ${newest}, ${clusterLevel}: upgrade it`;
   }
-  if (oldest <= featureLevel) return undefined;
+  const needed = `the new release needs ${FEATURE_LEVEL_FLOOR}`;
+  if (newest < FEATURE_LEVEL_FLOOR) {
+    const stepwise = 'upgrade one release at a time';
+    return `${name} supports feature level ${newest}, ${needed}: ${stepwise}, ${STOP_ALL}`;
+  }
+  if (Math.max(held, featureLevel) < FEATURE_LEVEL_FLOOR) {
+    const finish = 'finalize the last upgrade and remove --max-feature-level';
+    return `${name} holds feature level ${held}, ${needed}: ${finish}, ${STOP_ALL}`;
+  }
+  if (oldest <= Math.max(featureLevel, FEATURE_LEVEL_FLOOR)) return undefined;
   return `${name} needs feature level ${oldest}, ${clusterLevel}: upgrade the others first`;
 }

@@ -10,7 +10,7 @@ import {
 } from '@lockstep/model';
 import type { Entry, EntryType } from '@lockstep/raft';
 
-/** Gossip topic for log repair. Older versions ignore it. */
+/** Gossip topic for log repair. */
 export const LOG_REPAIR = ':log';
 
 const FORMAT = 1;

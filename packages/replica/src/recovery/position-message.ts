@@ -7,7 +7,7 @@ import {
   type Term,
 } from '@lockstep/model';
 
-/** Gossip of `PositionChecks`. Releases up to 0.2.0 ignore these names. */
+/** Gossip of `PositionChecks`. */
 export const POSITION = ':position';
 export const LAST_SEEN = ':remembered';
 export const DIVERGED = ':diverged';

@@ -1,7 +1,7 @@
 import { type Index, probe } from '@lockstep/model';
 import { COSTLY_WINDOW_MS } from '../scheduler/windows.ts';
 
-/** Name of the gossip by which a member says that it is behind. Older versions ignore it. */
+/** Name of the gossip by which a member says that it is behind. */
 const BEHIND = ':behind';
 /** An uneven link delivers a whole window at once. A member that applies it is not behind. */
 const LAG_MS_MAX = 2 * COSTLY_WINDOW_MS;

@@ -34,9 +34,6 @@ const NOBODY: Target = { leader: NO_MEMBER, link: 0, term: 0 };
 
 const CLEAN_UP: CommandWaiter = { applied: () => {}, failed: () => {} };
 
-/** Which departed callers' commands lose their bodies. `takers` spares those that take nothing. */
-export type Withdrawal = 'all' | 'takers' | 'none';
-
 const isStillWanted = ({ waiter, caller }: PendingCommand): boolean =>
   waiter !== undefined && caller?.outlivesIncarnation === true && !caller.isGone;
 
@@ -160,7 +157,7 @@ export class Forwarder {
     bytesMax: number,
     countMax: number,
     lateBeforeMs = 0,
-    withdrawal: Withdrawal = 'all',
+    isStrict = true,
   ): Run | undefined {
     const first = this.#next;
     const { pending } = this;
@@ -174,7 +171,7 @@ export class Forwarder {
     for (let sequence = first; sequence < end; sequence++) {
       const next = pending.get(sequence)!;
       if (next.arrival !== arrival && areApart(next.arrival, arrival)) break;
-      if (next.caller?.isGone) this.#withdrawIfLate(next, lateBeforeMs, withdrawal);
+      if (next.caller?.isGone) this.#withdrawIfLate(next, lateBeforeMs, isStrict);
       const { command } = next;
       bytes += command.length + 8;
       if (bytes > bytesMax && commands.length > 0) break;
@@ -183,11 +180,11 @@ export class Forwarder {
     return { origin: this.#member, incarnation: this.#incarnation, first, commands };
   }
 
-  #withdrawIfLate(command: PendingCommand, lateBeforeMs: number, withdrawal: Withdrawal): void {
+  /** Unless the rule is `strict`, a departed caller's late command is sent, and apply judges it. */
+  #withdrawIfLate(command: PendingCommand, lateBeforeMs: number, isStrict: boolean): void {
     const caller = command.caller!;
     const followsHole = this.reports.followsHole(caller);
-    const isJudged = withdrawal === 'none' || (withdrawal === 'takers' && caller.takesNothing);
-    const isSpared = isJudged || caller.isReading || wouldLeaveHole(caller);
+    const isSpared = !isStrict || caller.isReading || wouldLeaveHole(caller);
     const isWithdrawn = !isSpared && command.arrival.earliestMs <= lateBeforeMs;
     // A command that has timed out leaves a hole too.
     if (!isWithdrawn && !followsHole && command.command.length > 0) return;

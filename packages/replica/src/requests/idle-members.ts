@@ -1,7 +1,7 @@
 import type { MemberId } from '@lockstep/model';
 import type { Entry } from '@lockstep/raft';
 
-/** Name of the gossip by which a member says whether it is idle. Older versions ignore it. */
+/** Name of the gossip by which a member says whether it is idle. */
 const IDLE = ':idle';
 
 /** How long a member stays active after a client last depended on it. */

@@ -6,7 +6,6 @@ import {
   type MemberId,
   NONE,
   probe,
-  SINCE,
   storedState,
 } from '@lockstep/model';
 import type { StateMachine } from '@lockstep/state-machine';
@@ -14,16 +13,14 @@ import { LATE_REQUESTS_OPTION } from '@lockstep/state-machine';
 import type { RecentChanges } from './recent-changes.ts';
 import type { DatedRun } from './unlisted-changes.ts';
 
-type Cluster = Pick<StateMachine, 'revision' | 'featureLevel' | 'option'>;
+type Cluster = Pick<StateMachine, 'revision' | 'option'>;
 
 /**
- * `holds` is the table in the model's late/rules.ts. By the other two, any change of a listed key
- * is undone: `keys` is the rule of feature level 6, and `strict` also judges callers that wait.
+ * `holds` is the table in the model's late/rules.ts. By `strict`, any change of a listed key is
+ * undone, also for callers that wait.
  */
-export function ruleOf(cluster: Cluster): 'holds' | 'keys' | 'strict' {
-  if (cluster.option(LATE_REQUESTS_OPTION) === 'strict') return 'strict';
-  return cluster.featureLevel >= SINCE.lateHolds ? 'holds' : 'keys';
-}
+export const ruleOf = (cluster: Cluster): 'holds' | 'strict' =>
+  cluster.option(LATE_REQUESTS_OPTION) === 'strict' ? 'strict' : 'holds';
 
 /**
  * The runs that share a list. They inherit each other's hashes, so departed callers have their own:
@@ -63,17 +60,15 @@ export function listNewer(
     for (const [run, count] of newer.counts) places.set(run, { start: keys.length, count });
     keys = keys.concat(newer.keys);
   }
-  const hasPipelines = cluster.featureLevel >= SINCE.closedPipelines;
   const stored = runs.map((run) => ({
     start: places.get(run)?.start ?? 0,
-    // The older format has no state `departed`.
-    ...storedState(run.state === 'departed' && !hasPipelines ? 'doubted' : run.state),
+    ...storedState(run.state),
   }));
   return {
     revision: cluster.revision,
     keys,
     counts: runs.map((run) => places.get(run)?.count ?? 'not-late'),
     runs: rule === 'holds' ? stored : undefined,
-    pipelines: hasPipelines ? runs.map(({ pipeline }) => pipeline) : undefined,
+    pipelines: runs.map(({ pipeline }) => pipeline),
   };
 }

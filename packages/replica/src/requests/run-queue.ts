@@ -38,10 +38,7 @@ type Step =
 
 export interface RunQueueOptions {
   readonly changes: RecentChanges;
-  state(): Pick<
-    StateMachine,
-    'appliedIndex' | 'revision' | 'featureLevel' | 'option' | 'lastSequence'
-  >;
+  state(): Pick<StateMachine, 'appliedIndex' | 'revision' | 'option' | 'lastSequence'>;
   /** What to add to a time of that member to get this member's. Undefined if it is unknown. */
   clockOffsetMs(member: MemberId): number | undefined;
   /** When that member sent its newest frame. Undefined if this connection to it has ended. */

@@ -6,7 +6,7 @@
 // released. Only delays depend on this: if gossip is lost, two commands follow each other.
 import type { Clock, MemberId, Timer } from '@lockstep/model';
 
-/** Name of the gossip. Its payload is the ticket, or empty. Older versions ignore it. */
+/** Name of the gossip. Its payload is the ticket, or empty. */
 export const TURN_GOSSIP = ':turn';
 /** Besides a round trip, so that a busy member can answer. */
 const TICK_MS = 50;

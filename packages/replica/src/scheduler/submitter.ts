@@ -34,8 +34,6 @@ export interface Caller {
   readonly isReading?: boolean | undefined;
   /** Its protocol's libraries give up without a sign, so `late-request-age` applies. */
   readonly timesOutSilently?: boolean | undefined;
-  /** It can get no lock, permit or job, so feature level 6 need not withdraw it. */
-  readonly takesNothing?: boolean | undefined;
   /** Shared by commands that are submitted in the order in which their client has sent them. */
   readonly connection?: object | undefined;
   /** When its `connection` last sent a request. If set, that one's commands time out together. */

@@ -139,7 +139,7 @@ export class TransactionRunner {
     const memoryBefore = this.#mustNotGrow(procedure, command) ? tx.store.memoryBytes : undefined;
     tx.begin(head);
     tx.late = overtaking?.begin(tx);
-    const isTenant = isTenantPrincipal(head.principal) && tx.featureLevel >= SINCE.tenants;
+    const isTenant = isTenantPrincipal(head.principal);
     if (isTenant && !enterAs(tx, procedure, this.#ledger)) return voided('denied');
     let result: unknown;
     try {

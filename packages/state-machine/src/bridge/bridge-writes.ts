@@ -42,7 +42,7 @@ import {
   shortened,
   takeOver,
 } from './queue-writes.ts';
-import { BridgeRefusal, Cause, type RefusalLog, unservedClaim } from './refusals.ts';
+import { BridgeRefusal, Cause, unservedClaim } from './refusals.ts';
 import {
   ANYONE,
   dropSilentTurns,
@@ -71,8 +71,6 @@ interface Touched extends LockPlace {
  * docs/internals/bridge.md.
  */
 export class BridgeWrites implements BridgePart {
-  /** Claims that pass now but are refused from `SINCE.strictBridges` on. `doctor` lists them. */
-  readonly #tolerated: RefusalLog;
   readonly #tx: MachineTransaction;
   readonly #bindings: KeyspaceTable;
   /** Events below this index have been processed, or were caused by the bridge itself. */
@@ -91,9 +89,8 @@ export class BridgeWrites implements BridgePart {
   /** The keys that their holders renew in this transaction. */
   #renewed: NameMap<true> | undefined;
 
-  constructor(tx: MachineTransaction, tolerated: RefusalLog) {
+  constructor(tx: MachineTransaction) {
     this.#tx = tx;
-    this.#tolerated = tolerated;
     this.#bindings = tx.store.table(BINDINGS);
   }
 
@@ -184,7 +181,6 @@ export class BridgeWrites implements BridgePart {
 
   rejectIfStrict(claim: UnservedClaim): void {
     if (this.isStrict) this.reject(claim);
-    this.#tolerated.add(claim, this.#tx.time);
   }
 
   /** False unless that ticket is at the head of the lock's queue. */

@@ -31,8 +31,8 @@ const momentOf = ({ revision, wall }: StateReader): Moment => ({ revision, at: w
 
 /** Call it when the feature level has risen from `before`. */
 export function noteLevel(tx: Transaction, before: number): void {
-  const begins = before < SINCE.storedChanges && tx.featureLevel >= SINCE.storedChanges;
-  if (!begins || trackedOf(tx).length === 0) return;
+  // Prefixes can be tracked from the level before, so any rise passes this one.
+  if (before >= SINCE.storedChanges || trackedOf(tx).length === 0) return;
   tx.setOption(PERIODS, JSON.stringify({ journalsUntil: momentOf(tx), restores: [] }));
 }
 

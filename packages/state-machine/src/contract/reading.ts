@@ -234,9 +234,7 @@ export interface StateView extends StateReader {
   ): void;
   /** The latest claims that bridges refused. Not replicated: a restart forgets them. */
   refusedClaims?(): readonly RefusedClaims[];
-  /** The same for claims that passed only because the strict rules did not apply yet. */
-  foreseenClaims?(): readonly RefusedClaims[];
-  /** Adds a claim that this member refuses before the log, or will under the strict rules. */
+  /** Adds a claim that this member refuses before the log. */
   noteRefusal?(claim: UnservedClaim): void;
   /** Every cluster option there is, by name. */
   options(): readonly OptionSetting[];

@@ -27,7 +27,7 @@ export interface NameSpace {
   /** Stored with each prefix, and typed by operators. */
   readonly name: string;
   /** What a new tenant owns. */
-  defaultPrefixes(tenant: string, featureLevel?: number): readonly ByteString[];
+  defaultPrefixes(tenant: string): readonly ByteString[];
   /** Names are paths. Each prefix ends with a slash, and also covers the path without it. */
   readonly isTree?: true;
   /** For a name that a library derived from another: that other name. Both have the same owner. */

@@ -159,10 +159,8 @@ const updateMember: Procedure<UpdateMember, MembershipOutcome> = {
   },
 };
 
-/** Uses the procedure version that a cluster at feature level `level` supports. */
-export function encodeRemoveMember(member: MemberId, level = SINCE.membership): Uint8Array {
-  const version = level < SINCE.membership ? 1 : VERSION;
-  return writeCommandHead(new BinaryWriter(16), REMOVE_MEMBER, version).varint(member).take();
+export function encodeRemoveMember(member: MemberId): Uint8Array {
+  return writeCommandHead(new BinaryWriter(16), REMOVE_MEMBER, VERSION).varint(member).take();
 }
 
 /** Ends the member's incarnation and leaves a tombstone. */

@@ -118,14 +118,20 @@ export function encodeInitialFeatureLevel(level: number): Uint8Array {
   return writeCommandHead(new BinaryWriter(16), RAISE_FEATURE_LEVEL, 2).varint(level).take();
 }
 
+/** For data below the floor: raises the level although a member's record names an older one. */
+export function encodeForcedFeatureLevel(level: number): Uint8Array {
+  return writeCommandHead(new BinaryWriter(16), RAISE_FEATURE_LEVEL, 3).varint(level).take();
+}
+
 /**
  * Returns false unless every member, including learners, has announced that level in its hello.
- * Version 2 ignores members that have never sent a hello.
+ * Version 2 ignores members that have never sent a hello, and version 3 ignores all members.
  */
-const raiseFeatureLevel = (version: 1 | 2): Procedure<number, boolean> => ({
+const raiseFeatureLevel = (version: 1 | 2 | 3): Procedure<number, boolean> => ({
   id: RAISE_FEATURE_LEVEL,
   version,
   name: 'system.raise-feature-level',
+  ...(version === 3 && { since: SINCE.forcedLevel }),
   readOnly: false,
   decode: (reader: BinaryReader) => reader.varint(),
   run(transaction: Transaction, level: number): boolean {
@@ -134,7 +140,7 @@ const raiseFeatureLevel = (version: 1 | 2): Procedure<number, boolean> => ({
     const before = meta.featureLevel;
     if (level <= before) return false;
     const members = tx.members().filter((member) => version === 1 || member.featureLevel > 0);
-    if (members.some((member) => member.featureLevel < level)) return false;
+    if (version < 3 && members.some((member) => member.featureLevel < level)) return false;
     // The member records allow the level, but this process may run older software than they say.
     tx.store.checkFeatureLevel(level);
     meta.featureLevel = level;
@@ -203,6 +209,7 @@ export const SYSTEM_PROCEDURES: readonly AnyProcedure[] = [
   seedOption,
   raiseFeatureLevel(1),
   raiseFeatureLevel(2),
+  raiseFeatureLevel(3),
   checkHash,
   advanceRevision,
   ...MEMBERSHIP_PROCEDURES,

@@ -51,15 +51,15 @@ export function recordUndone(tx: MachineTransaction, kept: Revision, keepsLeases
   beginRestore(tx);
   const lease = keepsLeases ? lastInherited(tx) : tx.store.meta.lastLease;
   const record = [lease, ...earlierBounds(tx), kept].join(' ');
-  if (tx.featureLevel >= SINCE.undoneRevisions) tx.setOption(UNDONE, record);
-  tx.store.localUndone = tx.featureLevel >= SINCE.undoneRevisions ? undefined : record;
+  const isInState = tx.featureLevel >= SINCE.undoneRevisions;
+  if (isInState) tx.setOption(UNDONE, record);
+  tx.store.localUndone = isInState ? undefined : record;
 }
 
-/** The command that moves this member's record into the state, once the level allows it. */
+/** The command that moves this member's record into the state, if it is not there. */
 export function dueUndoneRecord(state: StateReader): Uint8Array | undefined {
-  const { localUndone, featureLevel } = state;
-  if (!localUndone || featureLevel < SINCE.undoneRevisions || state.option(UNDONE) !== '')
-    return undefined;
+  const { localUndone } = state;
+  if (!localUndone || state.option(UNDONE) !== '') return undefined;
   const writer = writeCommandHead(new BinaryWriter(64), RECORD_UNDONE, 1);
   return writer.bytes(utf8Bytes(localUndone)).take();
 }

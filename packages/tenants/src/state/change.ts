@@ -1,13 +1,6 @@
 // The rules for adding and changing a tenant. Apply runs them, so a change needs a feature level.
 
-import {
-  type ByteString,
-  formatBytes,
-  fromByteString,
-  printable,
-  SINCE,
-  utf8Text,
-} from '@lockstep/model';
+import { type ByteString, formatBytes, fromByteString, printable, utf8Text } from '@lockstep/model';
 import {
   bindingsOf,
   boundsShares,
@@ -77,7 +70,7 @@ export const defaultPrefixes = (reader: StateReader, name: string, hasDatabase =
     .tenants!.spaces.filter((space) => !hasDatabase || space.lastDatabase === undefined)
     .flatMap((space) =>
       space
-        .defaultPrefixes(name, reader.featureLevel)
+        .defaultPrefixes(name)
         .map((prefix) => ({ space: space.name, prefix, isReadOnly: false })),
     );
 
@@ -172,9 +165,6 @@ function refuseDatabase(
   change: TenantChange,
 ): Refusal | undefined {
   if (database === undefined) return undefined;
-  if (reader.featureLevel < SINCE.tenantDatabases) {
-    return new Refusal('conflict', `a Redis database needs feature level ${SINCE.tenantDatabases}`);
-  }
   const space = reader.tenants!.spaces.find((one) => one.lastDatabase !== undefined);
   const last = space?.lastDatabase ?? 0;
   if (database < 1 || database > last) {

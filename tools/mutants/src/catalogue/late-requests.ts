@@ -30,7 +30,7 @@ export const LATE_REQUESTS: readonly Mutant[] = [
     edits: [
       {
         file: `${REPLICA}/requests/forwarder.ts`,
-        find: 'if (next.caller?.isGone) this.#withdrawIfLate(next, lateBeforeMs, withdrawal);',
+        find: 'if (next.caller?.isGone) this.#withdrawIfLate(next, lateBeforeMs, isStrict);',
         replace: '',
       },
     ],
@@ -133,7 +133,7 @@ export const LATE_REQUESTS: readonly Mutant[] = [
     edits: [
       {
         file: `${REPLICA}/loop/peer-input.ts`,
-        find: 'this.#parts.proposer.queue.departed(link.member, decode(payload));',
+        find: 'this.#parts.proposer.queue.departed(link.member, decodeDoubts(payload));',
         replace: '',
       },
     ],

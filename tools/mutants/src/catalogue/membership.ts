@@ -90,7 +90,7 @@ export const MEMBERSHIP: readonly Mutant[] = [
     edits: [
       {
         file: 'packages/replica/src/leader/leadership.ts',
-        find: '[...seeds, ...level]',
+        find: '[...seeds, level]',
         replace: 'seeds',
       },
     ],

@@ -43,19 +43,6 @@ export const NOTICES: readonly Mutant[] = [
     ],
   },
   {
-    name: 'notice-at-held-level',
-    title: 'a leader sends a notice while the cluster can still be rolled back',
-    scenario: 'quiet-upgrade',
-    killedBy: ['NoticeLevel'],
-    edits: [
-      {
-        file: 'packages/replica/src/loop/engine-config.ts',
-        find: 'host.machine.featureLevel >= SINCE.durableNotices &&',
-        replace: '',
-      },
-    ],
-  },
-  {
     name: 'noticed-commit-before-sync',
     title: 'a follower commits noticed entries that its own disk has not confirmed',
     killedBy: ['DurableQuorum'],

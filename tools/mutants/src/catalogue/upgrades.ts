@@ -50,7 +50,7 @@ export const UPGRADES: readonly Mutant[] = [
     edits: [
       {
         file: 'packages/replica/src/replica.ts',
-        find: 'wanted === 0 ? undefined : levelError(machine, wanted)',
+        find: 'wanted <= FEATURE_LEVEL_FLOOR ? undefined : levelError(machine, wanted)',
         replace: 'undefined',
       },
     ],

@@ -68,7 +68,7 @@ export class Caller {
     this.name = name;
     this.stream = stage.world.stream(name);
     this.limitMs = this.stream.pick([LIMIT_MS_MIN, LIMIT_MS_MIN, 500, 1000, SILENT_MS_MIN]);
-    this.stuckShare = stage.isLevelHeld ? 0 : 0.4;
+    this.stuckShare = 0.4;
   }
 
   /** `staysAtOne`: the program relies on its connection. */

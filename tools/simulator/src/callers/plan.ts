@@ -55,15 +55,12 @@ export function givingUp(stream: Stream): Choices {
   const isCrowded = stream.chance(0.1);
   const kinds = drawKinds(stream);
   const habits = stream.chance(0.2) ? (['spreads'] as const) : [];
-  // Level 5 protects only against a request that its member resends after it has seen the close.
-  const isAtLevel5 = stream.chance(0.15);
-  const isStrict = !isAtLevel5 && stream.chance(0.25);
+  const isStrict = stream.chance(0.25);
   // A slow network, or a second fault, can keep a caller's departure from the leader.
-  const hasValues = isAtLevel5 || isStrict || (kinds.length === 1 && kinds[0] !== 'storm');
+  const hasValues = isStrict || (kinds.length === 1 && kinds[0] !== 'storm');
   const closer = `${stream.pick(PROTOCOLS)}-closer`;
   const others = drawPrograms(stream, hasValues).slice(0, isCrowded ? 6 : stream.between(1, 4));
   const programs = [closer, ...others];
-  if (isAtLevel5) return { programs, kinds: ['cut and reset'], heldLevel: 5 };
   return { programs, kinds, isStrict, habits };
 }
 

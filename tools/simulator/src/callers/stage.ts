@@ -20,8 +20,6 @@ export class Stage {
   readonly wires: Wires;
   readonly nodes: SimNode[];
   readonly faults: AimedFaults;
-  /** The cluster is held at a level that has no marks for late requests. */
-  readonly isLevelHeld: boolean;
   /** The option `late-requests` is `strict`. */
   readonly isStrict: boolean;
   /** The names of the programs that have not ended. */
@@ -37,7 +35,6 @@ export class Stage {
     this.settings = settings;
     this.oracle = oracle;
     this.isStrict = isStrict;
-    this.isLevelHeld = heldLevel !== undefined && heldLevel <= 5;
     const opened: Observer['opened'] = (node, replica) => {
       const member = new MemberAdapters(world, settings, node, replica);
       const forget = (): void => void this.forgotMs.set(member, world.nowMs);
@@ -62,7 +59,7 @@ export class Stage {
 
   /** Whether a newer value is protected even from a counter, or from a caller that left unseen. */
   get protectsValues(): boolean {
-    return this.isStrict || this.isLevelHeld;
+    return this.isStrict;
   }
 
   run(name: string, program: Task): void {

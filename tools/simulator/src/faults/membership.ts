@@ -1,4 +1,3 @@
-import { SINCE } from '@lockstep/model';
 import {
   encodeAddMember,
   encodePeerAddressHint,
@@ -194,11 +193,9 @@ export class Membership {
     this.#ask(undefined, encodeUpdateMember(update), () => {});
   }
 
-  /** What `reconfig` stores with a change, once the feature level allows it. */
+  /** What `reconfig` stores with a change. */
   #serverLine(id: number): { zookeeperServer: string } | undefined {
     if (!this.#isEnsemble) return undefined;
-    const levels = this.#nodes.map(({ replica }) => replica?.state.featureLevel ?? 0);
-    if (Math.max(...levels) < SINCE.observers) return undefined;
     return { zookeeperServer: `server.${id}=n${id}:2380:2381` };
   }
 

@@ -1,6 +1,5 @@
 import type { FinalizeResult } from '@lockstep/replica';
-import { hasStarted } from '@lockstep/state-machine';
-import { encodeAuth } from '@lockstep/tenants';
+import { encodeForcedFeatureLevel, hasStarted } from '@lockstep/state-machine';
 import type { HeldLevel } from '../invariants/held-level.ts';
 import type { SimNode } from '../node.ts';
 import type { Oracle } from '../oracle.ts';
@@ -11,6 +10,9 @@ import type { Battlefield } from './nemesis.ts';
 
 /** Virtual time in which a healed cluster must accept a finalize. */
 const FINALIZE_MS = 60_000;
+
+/** It needs the newest level, and changes nothing there. */
+const NEWER_COMMAND = encodeForcedFeatureLevel(1);
 
 /** A finalize that has not certainly failed. */
 interface Attempt {
@@ -155,7 +157,7 @@ export class Upgrade {
       const holders = this.#staying.filter((each) => !this.#unflagged.has(each));
       const mayDrop = this.#oracle.history.lastIndex > 0 && (!isPatient || holders.length > 1);
       this.#restart(node, mayDrop ? CURRENT : node.software);
-    } else if (draw < 70) node.replica?.submit(encodeAuth('disable'));
+    } else if (draw < 70) node.replica?.submit(NEWER_COMMAND);
     else if (!isPatient || nodes.some(({ software }) => isOlder(software))) this.#finalize(node);
   }
 

@@ -34,11 +34,6 @@ export class BridgedBeliefs {
     this.#refusedAt.clear();
   }
 
-  /** Level 3 also binds a lock that two libraries already hold, which its frozen apply must do. */
-  boundAtLevel3(): void {
-    this.#believers.clear();
-  }
-
   check(places: BridgedPlaces, isBound: boolean): void {
     const present = places.claimants();
     for (const id of this.#believers) {

@@ -13,7 +13,6 @@ import {
   TURN,
 } from './bridged-places.ts';
 import { BridgedTurns, isForcing, pollerIn } from './bridged-turns.ts';
-import type { HeldLevel } from './held-level.ts';
 import type { History } from './history.ts';
 import { REDIS } from './registers.ts';
 
@@ -28,7 +27,6 @@ export class BridgedLock {
   readonly #places: BridgedPlaces;
   readonly #turns: BridgedTurns;
   readonly #beliefs: BridgedBeliefs;
-  readonly #heldLevel: HeldLevel | undefined;
   /** The token of each client that has held the lock by its recipe. */
   readonly #held = new Map<string, Token>();
   #last: Holder | undefined;
@@ -41,14 +39,12 @@ export class BridgedLock {
     history: History,
     { name, binding }: (typeof BRIDGED_LOCKS)[number],
     hasTwoKeys: boolean,
-    heldLevel?: HeldLevel,
   ) {
-    this.#heldLevel = heldLevel;
     this.name = name;
     this.binding = binding;
     this.#world = world;
     this.redisKeys = hasTwoKeys ? [name, secondKey(name)] : [name];
-    this.#places = new BridgedPlaces(name, this.redisKeys, heldLevel !== undefined);
+    this.#places = new BridgedPlaces(name, this.redisKeys);
     this.#beliefs = new BridgedBeliefs(world, name);
     this.#turns = new BridgedTurns(world, name);
     history.listeners.push({ transaction: (transaction) => this.#transaction(transaction) });
@@ -95,9 +91,6 @@ export class BridgedLock {
       const waiters = this.contenders.map((label) => label.replace('redis ', ''));
       this.#beliefs.removed(this.#places, waiters, this.#queue.length > 0, time);
     }
-    const isStrict = this.#heldLevel?.hasRisen ?? true;
-    const isLevel3 = !isStrict && this.#heldLevel?.held === 3;
-    if (!wasBound && this.isBound && isLevel3) this.#beliefs.boundAtLevel3();
     if (isTouched || wasBound !== this.isBound) {
       this.#beliefs.check(this.#places, this.isBound);
       const holders = this.#places.holders();
@@ -108,10 +101,8 @@ export class BridgedLock {
     this.#revision = Math.max(this.#revision, revision);
     const poller = this.isBound ? pollerIn(args, this.redisKeys) : undefined;
     if (poller === undefined || this.#places.holders()[0]?.id === poller) return;
-    // Level 3 has no open turns, and removes a bridge although clients poll.
-    if (!isStrict) this.#turns.mayLast();
     this.#turns.refused(poller, this.#revision, time);
-    if (isStrict) this.#beliefs.refused(poller, time);
+    this.#beliefs.refused(poller, time);
   }
 
   #checkUnbound(): void {

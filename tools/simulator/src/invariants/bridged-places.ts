@@ -32,20 +32,14 @@ const numberOf = (child: string): string => child.slice(-10);
  * The child that a ZooKeeper contender waits for, by the rule of the library that named it. Level 3
  * lists a kazoo node after its own mirror, so it needs a kazoo that `skipsOwnNumber`.
  */
-export function predecessorOf(
-  own: string,
-  children: readonly string[],
-  skipsOwnNumber = false,
-): string | undefined {
+export function predecessorOf(own: string, children: readonly string[]): string | undefined {
   const isKazoo = own.includes('__lock__');
   // kazoo sees only its own kind of name. Curator sorts a name without "lock-" as a whole.
   const seen = isKazoo ? children.filter((child) => /__lock__\d{10}$/.test(child)) : children;
   const rank = (child: string): string => (isKazoo ? numberOf(child) : child.split('lock-').pop()!);
   // Both sorts keep the order of the listing for equal ranks.
   const place = (child: string): string => `${rank(child)}\0${child}`;
-  const isSkipped = (child: string): boolean =>
-    skipsOwnNumber && isKazoo && rank(child) === rank(own);
-  const earlier = seen.filter((child) => place(child) < place(own) && !isSkipped(child));
+  const earlier = seen.filter((child) => place(child) < place(own));
   return earlier.sort((a, b) => (place(a) < place(b) ? -1 : 1)).pop();
 }
 
@@ -87,10 +81,8 @@ export class BridgedPlaces {
   readonly #redisKeys: readonly string[];
   readonly #redis = new Map<string, LiveRecord>();
   readonly #queueJumpers = new Map<string, LiveRecord>();
-  readonly #hasLevel3: boolean;
 
-  constructor(name: string, redisKeys: readonly string[], hasLevel3: boolean) {
-    this.#hasLevel3 = hasLevel3;
+  constructor(name: string, redisKeys: readonly string[]) {
     this.#name = name;
     this.#redisKeys = redisKeys;
   }
@@ -153,8 +145,7 @@ export class BridgedPlaces {
     }
     const children = [...this.#children.keys()];
     for (const [id, { createRevision: token }] of this.#children) {
-      if (!isZooKeeperMirror(id) && !predecessorOf(id, children, this.#hasLevel3))
-        holders.push({ id, token });
+      if (!isZooKeeperMirror(id) && !predecessorOf(id, children)) holders.push({ id, token });
     }
     return [...holders, ...this.#redisHolders()];
   }

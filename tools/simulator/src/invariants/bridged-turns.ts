@@ -65,11 +65,6 @@ export class BridgedTurns {
     this.clear();
   }
 
-  /** Ends the obligation to grant the lock after the current turn. */
-  mayLast(): void {
-    this.#dueAt = undefined;
-  }
-
   /** A lock that has been free for a whole turn goes to the next client that asks. */
   refused(owner: string, revision: Revision, time: number): void {
     if (this.#dueAt !== undefined && time > this.#dueAt) {

@@ -1,4 +1,4 @@
-import { decodeEntry, equalBytes } from '@lockstep/model';
+import { decodeEntry, equalBytes, FEATURE_LEVEL_FLOOR } from '@lockstep/model';
 import { type Entry, EntryType } from '@lockstep/raft';
 import {
   type CheckpointSink,
@@ -9,7 +9,7 @@ import {
 } from '@lockstep/state-machine';
 import type { OpenLog } from '@lockstep/storage';
 import { EXTENSIONS, makeStateMachine } from '../node.ts';
-import { oldLevelOf, type Settings } from '../settings.ts';
+import type { Settings } from '../settings.ts';
 import type { Life, World } from '../world.ts';
 
 /** The command that sets a new cluster's level, by that level. */
@@ -32,7 +32,7 @@ const KEYSPACE_LEVELS = new Map(
  * does not know, and no checkpoint has a row of a newer keyspace.
  */
 export class HeldLevel {
-  readonly held: number;
+  readonly held: number = FEATURE_LEVEL_FLOOR;
   hasRisen = false;
   /** Why the level must not rise now, if it must not. */
   objection: () => string | undefined = () => 'every member holds it';
@@ -42,7 +42,6 @@ export class HeldLevel {
   readonly #registry: StateMachine;
 
   constructor(world: World, settings: Settings) {
-    this.held = oldLevelOf(settings);
     this.#world = world;
     this.#registry = makeStateMachine({ set: () => {} }, settings);
   }

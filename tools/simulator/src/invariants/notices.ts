@@ -8,7 +8,6 @@ import { isQuorumOf } from './configurations.ts';
 import type { Logs } from './logs.ts';
 
 /** The first feature level that has durable notices. */
-const NOTICE_LEVEL = 4;
 
 /** A member's state after its last event. */
 interface Seen {
@@ -19,7 +18,7 @@ interface Seen {
 
 /**
  * Commits at a follower (docs/decisions/0023-follower-commits.md). A notice is true (NoticeDurable)
- * and allowed (NoticeQuorum, NoticeSettled, NoticeLevel). A follower that is the first to commit an
+ * and allowed (NoticeQuorum, NoticeSettled). A follower that is the first to commit an
  * entry has a notice for it (CommitNoticed), and a damaged one uses none (DamagedWaits).
  * ReadNotStranded: no read keeps waiting for a former leader's uncommitted entry.
  */
@@ -85,9 +84,6 @@ export class Notices {
     }
     if (state.appliedTerm !== term || this.#logs.lastChange(from) > state.appliedIndex) {
       fail('NoticeSettled', 'its configuration may still change');
-    }
-    if (state.featureLevel < NOTICE_LEVEL) {
-      fail('NoticeLevel', `the feature level is ${state.featureLevel}`);
     }
   }
 

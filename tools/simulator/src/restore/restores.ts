@@ -1,10 +1,11 @@
 import type { Index, Revision } from '@lockstep/model';
+import { FEATURE_LEVEL_FLOOR } from '@lockstep/model';
 import { HeldLevel } from '../invariants/held-level.ts';
 import { RestoredWatch } from '../invariants/restored.ts';
 import type { SimNode } from '../node.ts';
 import type { Oracle } from '../oracle.ts';
 import type { Stream } from '../seed.ts';
-import { isNarrow, oldLevelOf, type Settings } from '../settings.ts';
+import { isNarrow, type Settings } from '../settings.ts';
 import { World } from '../world.ts';
 import { type Backup, BackupJob } from './backup.ts';
 import { type LastingClient, lastingClients } from './lasting-client.ts';
@@ -110,7 +111,7 @@ export class Restores {
 
   #watch(world: World, { machine }: RestoredState): RestoredWatch {
     const watch = new RestoredWatch(world, machine.revision, this.#issued);
-    if (machine.featureLevel <= oldLevelOf(this.#settings) && this.#stream.chance(0.5))
+    if (machine.featureLevel <= FEATURE_LEVEL_FLOOR && this.#stream.chance(0.5))
       watch.heldLevel = new HeldLevel(world, this.#settings);
     return watch;
   }

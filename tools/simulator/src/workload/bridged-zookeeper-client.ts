@@ -72,7 +72,7 @@ export class BridgedZooKeeperClient extends ZooKeeperSession {
       const children = reply.error === ErrorCode.Ok ? reply.body.strings().sort() : [];
       if (reply.error === ErrorCode.Ok) view.children(parent, children);
       const own = children.find((child) => child.startsWith(attempt.prefix));
-      const before = own && predecessorOf(own, children, this.context.settings.hasUpgrade);
+      const before = own && predecessorOf(own, children);
       if (own === undefined) this.#attempt = undefined;
       else if (before === undefined) {
         attempt.leaving = `${parent}/${own}`;

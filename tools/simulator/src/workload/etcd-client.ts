@@ -103,9 +103,7 @@ export class EtcdClient extends Client {
   #compact(replica: MemberReplica): void {
     const revision = Math.max(1, replica.state.revision - this.context.stream.below(50));
     if (this.context.compactsAutomatically && this.context.stream.chance(0.8)) {
-      this.submit(replica, encodeAutoCompact(revision, replica.state.featureLevel), () =>
-        this.done(),
-      );
+      this.submit(replica, encodeAutoCompact(revision), () => this.done());
     } else this.#command(replica, ProcedureId.Compact, (writer) => writeCompact(writer, revision));
   }
 

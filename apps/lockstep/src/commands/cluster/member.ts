@@ -1,7 +1,6 @@
 import type { MemberAction, MemberRow, MemberTable } from '@lockstep/admin';
 import { LockstepError } from '@lockstep/model';
 import { askMembers, sendAny } from '../../client/admin-client.ts';
-import { AdminFailure, TOO_OLD } from '../../client/admin-failure.ts';
 import { forTerminal, printJson, printResult } from '../../client/output.ts';
 import { suggested } from '../../client/suggested-command.ts';
 import { type Cell, green, printTable } from '../../client/table.ts';
@@ -118,12 +117,7 @@ export async function updateMember(which: string, peer: string, flags: ChangeFla
 /** Without `which`, the cluster chooses the new leader. */
 export async function transferLeader(which: string | undefined, flags: ChangeFlags): Promise<void> {
   const target = which === undefined ? {} : { member: (await find(flags.admin, which)).id };
-  const table = await change({ action: 'transfer-leader', ...target }, flags).catch((error) => {
-    // The request is well-formed, so a 400 means that the member does not know the action.
-    const isOld =
-      error instanceof AdminFailure && error.status === 400 && !/reason/.test(error.message);
-    throw isOld ? new Error(`${error.address}: ${TOO_OLD}`) : error;
-  });
+  const table = await change({ action: 'transfer-leader', ...target }, flags);
   const leader = table.members.find(({ id }) => id === table.changed);
   printResult(flags.json, table, `${leader?.name ?? 'another member'} is the leader`);
 }

@@ -27,11 +27,10 @@ export async function printStatus(addresses: readonly string[], json: boolean): 
       return answer?.self;
     }),
   );
-  // A member of an older release does not report a hold.
   const levelHold = [self, ...rows].find(
     (row) => row?.levelHold && row.featureLevel >= self.featureLevel,
   )?.levelHold;
-  // An older member lacks the route, and a protected one refuses anonymous callers.
+  // A protected member refuses anonymous callers.
   const view = await askAny<ForwardingView>(addresses, FORWARDING_PATH).catch(() => undefined);
   const forwarding = view && describeForwarding(view);
   if (json) {

@@ -89,11 +89,8 @@ function replyLines(change: BridgeChange, reply: BridgeChangeReply): string[] {
   ];
 }
 
-function warningsOf(change: BridgeChange, { warnings }: BridgeChangeReply): readonly string[] {
+function warningsOf(change: BridgeChange, { warnings = [] }: BridgeChangeReply): readonly string[] {
   if (change.action !== 'add') return [];
-  if (warnings === undefined) {
-    return ['This member runs an older release, which checks neither spelling nor authentication.'];
-  }
   // etcd's own examples end a lock's name with a slash, and its clients then add another.
   const prefixes = (change.places ?? []).flatMap(({ protocol, location }) => {
     if (protocol !== 'etcd' || change.name.endsWith('*') || !location?.match(/[^/]\/$/)) return [];

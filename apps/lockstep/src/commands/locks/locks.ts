@@ -117,19 +117,13 @@ async function readRows(
   );
 }
 
-async function readLocks(
+function readLocks(
   addresses: readonly string[],
   filter: LockFilter,
 ): Promise<Omit<LockList, 'revision'>> {
   const all = filter.all ? 1 : undefined;
   const path = pathWith('/api/locks', { prefix: filter.prefix, all, clients: 1 });
-  try {
-    return await askAny<LockList>(addresses, path);
-  } catch (error) {
-    if (!(error instanceof AdminFailure) || error.kind !== 'too-old') throw error;
-    const rows = await readRows(addresses, filter);
-    return { locks: rows.map((row) => ({ ...row, protocol: row.door }) as ListedLock) };
-  }
+  return askAny<LockList>(addresses, path);
 }
 
 /** In a pipe, the columns of a longer list are separated by tabs. Scripts rely on that. */

@@ -1,5 +1,4 @@
 import type { ByteString } from '@lockstep/model';
-import { SINCE } from '@lockstep/model';
 import type { Status } from '../../state/services/records.ts';
 import type { Call } from '../../wire/call.ts';
 import type { Context } from '../context.ts';
@@ -18,9 +17,8 @@ const deregister =
   (context, call, id) =>
     writes.deregister(context, call, { kind, id });
 
-const since = SINCE.consulServices;
-const get = (path: string, GET: Endpoint) => ({ path: `/v1/${path}`, methods: { GET }, since });
-const put = (path: string, PUT: Endpoint) => ({ path: `/v1/${path}`, methods: { PUT }, since });
+const get = (path: string, GET: Endpoint) => ({ path: `/v1/${path}`, methods: { GET } });
+const put = (path: string, PUT: Endpoint) => ({ path: `/v1/${path}`, methods: { PUT } });
 /** A check must not lapse because its client has asked for other work. */
 const urgent = (path: string, PUT: Endpoint) => ({ ...put(path, PUT), isUrgent: true as const });
 

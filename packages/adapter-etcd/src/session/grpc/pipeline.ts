@@ -1,6 +1,6 @@
 // Many transactions on one stream, which spares `@lockstep/client` an HTTP/2 stream for each.
 // Every one runs as a call of KV.Txn, with that call's authorization, limits and metrics.
-import { asBuffer, SINCE } from '@lockstep/model';
+import { asBuffer } from '@lockstep/model';
 import type { EtcdServer } from '../../local/server.ts';
 import { type Call, type RpcError, rpcError, type StreamCall } from '../../wire/call.ts';
 import type { ClientConnection } from '../../wire/connection.ts';
@@ -69,7 +69,6 @@ export class Pipeline {
   }
 
   get #keysPerLease(): number {
-    if (this.#server.replica.state.featureLevel < SINCE.numberedContenders) return 0;
     return this.#server.identity.enabled ? KEYS_PER_CHECKED_LEASE : KEYS_PER_LEASE;
   }
 

@@ -353,13 +353,9 @@ const CHANGED = keysAt(SUBCOMMAND_KEY, 'RW update');
 const FOR_ADMINS = { ...FOR_LOCKS, categories: ['admin', 'lock'] } as const;
 
 const subcommands: readonly SessionCommand[] = [
-  write('lock|release', -4, WRITE_FAST, CHANGED, 'Gives a lock back.', release, {
-    ...FOR_LOCKS,
-    takesNothing: true,
-  }),
+  write('lock|release', -4, WRITE_FAST, CHANGED, 'Gives a lock back.', release, FOR_LOCKS),
   write('lock|extend', -6, WRITE_FAST, CHANGED, 'Moves the expiry of a lock one holds.', extend, {
     ...FOR_LOCKS,
-    takesNothing: true,
     identified: true,
   }),
   read('lock|token', -3, READ_FAST, SHOWN, 'Fencing token of a lock.', token(2)),

@@ -1,5 +1,4 @@
 import type { ByteString, ClusterTimeMs } from '@lockstep/model';
-import { SINCE } from '@lockstep/model';
 import {
   commonEnding,
   EXPIRED,
@@ -49,8 +48,6 @@ export class LockEvents {
   readonly #rows: Rows;
   readonly #state: StateReader;
   readonly #observer: LockObserver;
-  /** Whether a plain key was listed as a lock below SINCE.redisClaims: streams restart there. */
-  hasGuessed = false;
 
   constructor(rows: Rows, state: StateReader, observer: LockObserver) {
     this.#rows = rows;
@@ -59,17 +56,8 @@ export class LockEvents {
     this.clock = new RevisionClock(state.revision);
   }
 
-  /** False while the feature level is too low to tell a SET NX lock from a cache key. */
-  get knowsClaims(): boolean {
-    return this.#state.featureLevel >= SINCE.redisClaims;
-  }
-
   applied(transaction: AppliedTransaction): void {
     const { events } = transaction;
-    if (this.hasGuessed && this.knowsClaims) {
-      this.hasGuessed = false;
-      this.#observer.reset();
-    }
     this.clock.advance(transaction.revision, transaction.time);
     for (let i = 0; i < events.length; i++) {
       const event = events[i]!;
@@ -120,7 +108,7 @@ export class LockEvents {
         const waited = waitedMs(transaction, at);
         this.#observer.granted(key, textOf(record!), note.token, waited, meta, client?.address);
       }
-    } else if (this.#observer.wantsPlainKeys || !this.knowsClaims) this.#observer.changed(key);
+    } else if (this.#observer.wantsPlainKeys) this.#observer.changed(key);
   }
 
   /** An extension, or a holder that joins or leaves a shared lock. */

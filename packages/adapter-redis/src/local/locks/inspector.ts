@@ -203,9 +203,6 @@ export class RedisLockInspector implements LockInspector {
     if (note !== undefined || isClientLock(record)) {
       return value.kind === 'string' ? value.text : redissonHolders(value)[0];
     }
-    if (!withPlainKeys && this.#events.knowsClaims) return undefined;
-    const owner = lockOwner(this.#state, keyspaceOf(db), key, record);
-    if (owner !== undefined && !withPlainKeys) this.#events.hasGuessed = true;
-    return owner;
+    return withPlainKeys ? lockOwner(this.#state, keyspaceOf(db), key, record) : undefined;
   }
 }

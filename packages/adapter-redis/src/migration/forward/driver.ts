@@ -1,6 +1,5 @@
 // The leader's part of a cut-over. See docs/decisions/0021-redis-cut-over.md.
 import { setTimeout as sleep } from 'node:timers/promises';
-import { SINCE } from '@lockstep/model';
 import type { Replica } from '@lockstep/replica';
 import { hasStarted } from '@lockstep/state-machine';
 import type { AttemptStep } from '../../procedures/forwarding.ts';
@@ -105,9 +104,7 @@ export class Driver {
     const { master, servers, risks } = found;
     const listed = servers.map(({ host, port, former }) => ({ host, port, former }));
     await this.#step(record, { kind: 'fence', servers: listed });
-    // A member of 0.4.0 that misses the switch goes on reading from the old server.
-    const needsAll = risks.length > 0 || replica.state.featureLevel < SINCE.redisCutOverReport;
-    await this.#drain(needsAll ? undefined : drainUntilMs, signal);
+    await this.#drain(risks.length > 0 ? undefined : drainUntilMs, signal);
     this.#doing = 'making the old server refuse writes';
     await fence(found);
     this.#doing = 'copying the keys';

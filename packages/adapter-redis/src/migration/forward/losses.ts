@@ -25,10 +25,6 @@ function recordedRisks(reader: StateView): string[] {
   );
   if (lacking.length >= USES_MAX) risks.push('Lockstep may lack more: its list is full.');
   if (isRecorded) return risks;
-  for (const { name, featureLevel } of reader.members()) {
-    if (featureLevel >= SINCE.redisCutOverReport) continue;
-    risks.push(`${name} runs an older version, which can overlook a replica or miss the switch.`);
-  }
   const cause = `Forwarding began below feature level ${SINCE.redisCutOverReport}`;
   return [
     ...risks,

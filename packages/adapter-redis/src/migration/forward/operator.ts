@@ -1,8 +1,7 @@
 // What an administrator can ask of forwarding.
 
-import { printable, SINCE } from '@lockstep/model';
+import { printable } from '@lockstep/model';
 import { caughtUp } from '@lockstep/replica';
-import { levelError } from '@lockstep/state-machine';
 import type { RespClient } from '../../client/resp-client.ts';
 import { ALREADY_DONE, forwardRefusal } from '../../procedures/forwarding.ts';
 import {
@@ -240,10 +239,6 @@ export class ForwardingOperator {
     if (replica.state.size(accessKeyspace) === 0) {
       const { cause, remedy } = this.view.outage!;
       throw new ForwardingRefusal(`${cause} ${remedy}`);
-    }
-    if ((plan.matches ?? plan.databases) && replica.state.featureLevel < SINCE.redisCutOverReport) {
-      const { message, hint } = levelError(replica.state, SINCE.redisCutOverReport);
-      throw new ForwardingRefusal(`several --match or --db: ${message}; ${hint}`);
     }
     const clients = await this.#clients(login);
     const { timeoutMs } = plan;

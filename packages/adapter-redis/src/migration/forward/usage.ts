@@ -1,4 +1,4 @@
-import { printable, SINCE } from '@lockstep/model';
+import { printable } from '@lockstep/model';
 import type { Replica } from '@lockstep/replica';
 import { resolveCommand } from '../../commands/command-table.ts';
 import { administrationRefusal } from '../../session/administration.ts';
@@ -32,7 +32,6 @@ export class Usage {
   /** Call it for each data command that the old server has accepted. */
   accepted(session: Session, client: string, argv: Words, bytes: number): void {
     const { state } = this.#replica;
-    if (state.featureLevel < SINCE.redisCutOverReport) return;
     for (const what of this.#lacks(session, argv, bytes)) this.note('lacking', what, client);
     const sha = /^evalsha/i.test(argv[0]!) ? argv[1]?.toLowerCase() : undefined;
     if (sha && state.get(scriptKeyspace, sha) === undefined) this.note('scripts', sha, client);
@@ -41,7 +40,7 @@ export class Usage {
   note(list: Use['list'], text: string, client: string): void {
     const { state } = this.#replica;
     const record = forwardingOf(state);
-    if (record === undefined || state.featureLevel < SINCE.redisCutOverReport) return;
+    if (record === undefined) return;
     const use = { list, what: printable(text.slice(0, WHAT_LENGTH_MAX)), client };
     const key = `${record.since} ${client} ${use.what}`;
     // Scripts are no risk, so they leave room for what is one.

@@ -127,7 +127,7 @@ function placeOf(db: number): KeyPlace {
     },
     turnBegins(tx, key, deadline, hasClaimant) {
       publish(tx, db, redissonChannel(key), '0');
-      if (tx.featureLevel >= SINCE.strictBridges) wakeSpring(tx, db, key);
+      wakeSpring(tx, db, key);
       const signal = signalList(key);
       if (signal === undefined || lockPlaceAt(tx, keyspace, signal)) return;
       const count = hasClaimant ? tx.waiterCount(keyspace, signal) : 1;

@@ -1,7 +1,7 @@
 import { setImmediate as nextIteration } from 'node:timers/promises';
-import { BinaryFormatError, BinaryReader, type Revision, SINCE } from '@lockstep/model';
+import { BinaryFormatError, BinaryReader, type Revision } from '@lockstep/model';
 import { caughtUp, type Replica } from '@lockstep/replica';
-import { encodeAdvanceRevision, levelError } from '@lockstep/state-machine';
+import { encodeAdvanceRevision } from '@lockstep/state-machine';
 import {
   clearTreeCommand,
   type ImportConflict,
@@ -71,10 +71,6 @@ export class ReplicaImportTarget implements ImportTarget {
   async begin(replace: boolean): Promise<void> {
     await this.#catchUp();
     const { state } = this.#replica;
-    if (state.featureLevel < SINCE.zookeeperImport) {
-      const { message, hint } = levelError(state, SINCE.zookeeperImport);
-      throw new ImportRefusal(`${message}; ${hint}`);
-    }
     const present = nodeCount(state) - SYSTEM_NODES;
     if (present === 0) return;
     if (!replace) {

@@ -1,5 +1,5 @@
 import { createHash } from 'node:crypto';
-import { ascending, type ByteString, type Revision, SINCE } from '@lockstep/model';
+import { ascending, type ByteString, FEATURE_LEVEL_FLOOR, type Revision } from '@lockstep/model';
 import { encodeAdvanceRevision, encodeRaiseFeatureLevel } from '@lockstep/state-machine';
 import { importNodesCommand, importTypesCommand } from '../../procedures/import.ts';
 import { openSessionCommand } from '../../procedures/sessions.ts';
@@ -72,7 +72,7 @@ export async function readZooKeeperData(
     );
   }
   const commands = [
-    encodeRaiseFeatureLevel(SINCE.zookeeperImport),
+    encodeRaiseFeatureLevel(FEATURE_LEVEL_FLOOR),
     ...sessions.map(([id, timeoutMs]) =>
       // A lease without a TTL would never end.
       openSessionCommand({ id, timeoutMs: Math.max(1, timeoutMs), password: sessionPassword(id) }),

@@ -1,6 +1,5 @@
 // Merges the changes in the members' journals. Each may have a gap, and only one knows the author.
 import { commonGaps, NAME_LENGTH_MAX, type Span } from '@lockstep/journal';
-import { SINCE } from '@lockstep/model';
 import type { KeyStore } from '@lockstep/replica';
 import type { StateReader } from '@lockstep/state-machine';
 import { Cause, gapUntil, timeOfFloor, withoutValues } from '@lockstep/state-machine';
@@ -35,10 +34,7 @@ function untilRestore({ lastJump = 0, wall }: StateReader, gap: Span): Span {
 /** Without `calls`, it knows only this member's journal. */
 export function journalSearch(monitor: LockMonitor, calls: MemberCalls | undefined): SearchChanges {
   const own = (question: ChangeQuestion) => readChanges(monitor, question);
-  const ask = calls?.declare('read changes', own, {
-    level: SINCE.trackedPrefixes,
-    waitMs: SEARCH_MS + 1000,
-  });
+  const ask = calls?.declare('read changes', own, SEARCH_MS + 1000);
   return async (store, asked) => {
     const question = { ...asked, limit: Math.min(asked.limit, LIMIT_MAX) };
     const { limit, tenant } = question;
@@ -58,7 +54,6 @@ export function journalSearch(monitor: LockMonitor, calls: MemberCalls | undefin
     const [next] = ends.map(placeOf).sort(newestFirst);
 
     const { state } = monitor.replica;
-    // Members of 0.7.0 show a tenant more.
     const filter = new TenantFilter(state, store, tenant);
     const changes = all
       .filter((one) => !next || newestFirst(placeOf(one), next) <= 0)

@@ -185,12 +185,8 @@ function clusterFindings(observations: readonly Observation[]): Alarm[] {
   ];
 }
 
-/**
- * Releases before 0.3.0, which all report 0.1.0, may give the hash of a half-applied entry.
- * A member that waits for a snapshot has no state to compare.
- */
-const hasExactHash = ({ version, health }: MemberStatus): boolean =>
-  version !== '0.1.0' && !health.includes('being replaced');
+/** A member that waits for a snapshot has no state to compare. */
+const hasExactHash = ({ health }: MemberStatus): boolean => !health.includes('being replaced');
 
 /** Hashes can be compared only at the same applied index. */
 function hashFindings(selves: readonly MemberStatus[]): Alarm[] {

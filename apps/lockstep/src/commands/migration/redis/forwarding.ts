@@ -77,30 +77,20 @@ function refuseUnsafe(
   );
 }
 
-const NO_REPORT = 'This member is too old to check keys and commands first; upgrade it.';
-
-/** Undefined from a member of 0.4.0. */
-const reportOf = (request: ForwardingRequest): Promise<CutOverReport | undefined> =>
-  send<CutOverReport>(request, 'dry-run').catch((error: Error) => {
-    if (error.message.includes('`action` must be')) return undefined;
-    throw error;
-  });
+const reportOf = (request: ForwardingRequest) => send<CutOverReport>(request, 'dry-run');
 
 /** Fails if the cut-over would be refused. */
 export async function dryRun(request: ForwardingRequest): Promise<void> {
   const report = await reportOf(request);
-  if (report === undefined) throw new Error(NO_REPORT);
   print(request, report, describeReport(report));
   refuseUnsafe(request, report.risks, report.obstacles);
 }
 
 export async function cutOver(request: ForwardingRequest): Promise<void> {
   const report = await reportOf(request);
-  for (const line of report ? describeReport(report) : [`risk: ${NO_REPORT}`]) {
-    console.error(printable(line));
-  }
-  refuseUnsafe(request, report?.risks ?? [NO_REPORT], report?.obstacles);
-  const attempt = await begin(request, new Set(report?.risks));
+  for (const line of describeReport(report)) console.error(printable(line));
+  refuseUnsafe(request, report.risks, report.obstacles);
+  const attempt = await begin(request, new Set(report.risks));
   const view = await outcomeOf(request, attempt);
   const { failure, copied = 0, leftBehind = 0, risks = [] } = view.result ?? {};
   if (view.phase !== 'switched') {

@@ -16,7 +16,6 @@ import { allocateYoung, boundHeapGrowth } from '../../../member/heap-growth.ts';
 import { openMemberLog } from '../../../member/member-log.ts';
 import { refuseOutdatedMove } from '../../../member/moved.ts';
 import { isOutdatedNode, outdatedNodeText } from '../../../member/outdated-node.ts';
-import type { MemoryLimit } from '../../../member/space-monitor.ts';
 import { memoryLimitOf } from '../../../member/space-monitor.ts';
 import { restrictUmask } from '../../../member/umask.ts';
 import { checkZooCfg } from '../../../member/zoo-mistakes.ts';
@@ -43,7 +42,7 @@ export interface Start extends Given {
   /** The umask that the process was started with. */
   readonly umask: number;
   readonly seeds: Seeds;
-  readonly memoryLimit: MemoryLimit;
+  readonly memoryLimit: number;
   readonly archive: PreparedBackup | undefined;
   readonly security: Security;
   readonly access: () => ClusterAccess;

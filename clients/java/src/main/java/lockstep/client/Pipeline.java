@@ -40,7 +40,7 @@ final class Pipeline extends ClientCall.Listener<PipelineResponse> {
     if (!isOffered() && greeted.join().isTransient() && !greeted.join().isUnimplemented()) throw greeted.join();
   }
 
-  /** etcd, and Lockstep before 0.7, have no pipeline. */
+  /** etcd has no pipeline. */
   boolean isOffered() {
     return greeted.join() == null;
   }
