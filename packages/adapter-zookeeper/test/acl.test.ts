@@ -1,13 +1,14 @@
+import { BinaryReader } from '@lockstep/model';
 import { describe, expect, test } from 'vitest';
 import { authenticate } from '../src/local/authentication.ts';
 import {
   type AclEntry,
-  decodeIdentities,
   encodeIdentities,
   type Identity,
   maskDigests,
   OPEN_ACL,
   permits,
+  readIdentities,
   resolveAcl,
 } from '../src/state/acl.ts';
 import { isInSubnet } from '../src/wire/addresses.ts';
@@ -120,6 +121,6 @@ describe('authentication', () => {
   });
 
   test('identities survive the log', () => {
-    expect(decodeIdentities(encodeIdentities([ip, bob]))).toEqual([ip, bob]);
+    expect(readIdentities(new BinaryReader(encodeIdentities([ip, bob])))).toEqual([ip, bob]);
   });
 });

@@ -1,6 +1,7 @@
+import { BinaryReader } from '@lockstep/model';
 import { describe, expect, test } from 'vitest';
 import { type AuthenticationOptions, identitiesOfSasl } from '../src/local/authentication.ts';
-import { decodeIdentities, encodeIdentities, permits } from '../src/state/acl.ts';
+import { encodeIdentities, permits, readIdentities } from '../src/state/acl.ts';
 import { ErrorCode } from '../src/wire/errors.ts';
 import { OpCode, Xid } from '../src/wire/opcodes.ts';
 import { body } from './frames.ts';
@@ -72,7 +73,9 @@ describe('the SASL user super', () => {
   test('matches every sasl entry, and no other entry', () => {
     const reads = (scheme: string) =>
       permits([row(1, scheme, 'bob')], 1, {
-        identities: decodeIdentities(encodeIdentities(identitiesOfSasl('super', {}))),
+        identities: readIdentities(
+          new BinaryReader(encodeIdentities(identitiesOfSasl('super', {}))),
+        ),
       });
     expect([reads('sasl'), reads('digest')]).toEqual([true, false]);
   });

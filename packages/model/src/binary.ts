@@ -3,8 +3,9 @@ import { type ByteString, readByteString, writeByteString } from './bytes.ts';
 
 /** Up to this size, a loop copies faster than creating a view. */
 const LOOP_BYTES_MAX = 20;
-/** Buffer's own reading of a bigint allocates five of them. */
-const I64 = new DataView(new ArrayBuffer(8));
+/** Buffer's own reading of a bigint allocates five of them, and that of a double one. */
+const EIGHT_BYTES = new Uint8Array(8);
+const EIGHT = new DataView(EIGHT_BYTES.buffer);
 
 /**
  * Writes Lockstep's binary formats. Little-endian, except `u64be` for keys that must sort. Bytes
@@ -77,6 +78,11 @@ export class BinaryWriter {
     if (value >>> 0 === value) this.#numbers.setUint32(at, value, true);
     else this.#buffer.writeUInt32LE(value, at);
     return this;
+  }
+
+  /** Overwrites a `u32` that was written at this `length`. */
+  setU32(offset: number, value: number): void {
+    this.#numbers.setUint32(this.#start + offset, value, true);
   }
 
   f64(value: number): this {
@@ -210,15 +216,24 @@ export class UnknownFormatError extends Error {
 
 /** Reads what BinaryWriter wrote. Throws BinaryFormatError past the end. */
 export class BinaryReader {
-  readonly #buffer: Buffer;
+  #buffer: Buffer;
   #at: number;
-  readonly #end: number;
+  #end: number;
   #memory: ArrayBufferLike | undefined = undefined;
 
   constructor(bytes: Uint8Array, start = 0, end = bytes.length) {
     this.#buffer = asBuffer(bytes);
     this.#at = start;
     this.#end = Math.min(end, bytes.length);
+  }
+
+  /** Starts again with other bytes. */
+  restart(bytes: Uint8Array): this {
+    this.#buffer = asBuffer(bytes);
+    this.#at = 0;
+    this.#end = bytes.length;
+    this.#memory = undefined;
+    return this;
   }
 
   get position(): number {
@@ -253,13 +268,18 @@ export class BinaryReader {
   }
 
   f64(): number {
-    return this.#buffer.readDoubleLE(this.#advance(8));
+    return this.#next8().getFloat64(0, true);
   }
 
   i64(): bigint {
+    return this.#next8().getBigInt64(0, true);
+  }
+
+  #next8(): DataView {
     const at = this.#advance(8);
-    for (let i = 0; i < 8; i++) I64.setUint8(i, this.#buffer[at + i]!);
-    return I64.getBigInt64(0, true);
+    const buffer = this.#buffer;
+    for (let i = 0; i < 8; i++) EIGHT_BYTES[i] = buffer[at + i]!;
+    return EIGHT;
   }
 
   u64be(): number {
@@ -305,6 +325,7 @@ export class BinaryReader {
 
   /** A view of the next bytes: valid as long as the input is. Copy what is kept. */
   raw(count: number): Uint8Array {
+    if (count === 0) return NO_BUFFER;
     const at = this.#advance(count);
     this.#memory ??= this.#buffer.buffer;
     return new BufferView(this.#memory, this.#buffer.byteOffset + at, count);
@@ -313,6 +334,13 @@ export class BinaryReader {
   /** Length-prefixed bytes as a view. */
   bytes(): Uint8Array {
     return this.raw(this.varint());
+  }
+
+  /** Like `bytes`, as a reader. That costs much less than a view. */
+  part(): BinaryReader {
+    const count = this.varint();
+    const at = this.#advance(count);
+    return new BinaryReader(this.#buffer, at, at + count);
   }
 
   byteString(): ByteString {

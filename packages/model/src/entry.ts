@@ -207,15 +207,24 @@ export function entryStamps(data: Uint8Array): {
 export function decodeEntry(data: Uint8Array): LogEntry {
   const reader = new BinaryReader(data);
   const { kind, time, wall } = readHeader(reader);
-  const renewals: RenewalGroup[] = [];
-  for (let left = reader.varint(); left > 0; left--) renewals.push(decodeRenewals(reader));
-  const runs: Run[] = [];
-  for (let left = reader.varint(); left > 0; left--) runs.push(decodeRun(reader));
+  const renewals = readList(reader, decodeRenewals);
+  const runs = readList(reader, decodeRun);
   const plain = { kind, time, wall, renewals, runs };
   const entry = data[0] === ENTRY_FORMAT ? plain : decodeAnnotations(reader, plain, data[0]!);
   if (kind === EntryKind.Configuration) return { ...entry, configuration: reader.bytes() };
   if (reader.remaining !== 0) throw new BinaryFormatError(`${reader.remaining} bytes left over`);
   return entry;
+}
+
+const NONE: readonly never[] = [];
+
+function readList<T>(reader: BinaryReader, read: (reader: BinaryReader) => T): readonly T[] {
+  const count = reader.varint();
+  if (count === 0) return NONE;
+  // Each item has a byte at least, so a wrong count reserves no more than the entry's size.
+  const items = new Array<T>(Math.min(count, reader.remaining));
+  for (let i = 0; i < count; i++) items[i] = read(reader);
+  return items;
 }
 
 function readHeader(reader: BinaryReader) {

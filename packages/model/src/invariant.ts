@@ -5,7 +5,8 @@ export class InvariantError extends Error {
 
 /**
  * Asserts an invariant, in production too: a member that finds itself wrong stops. Put the relevant
- * numbers into the message, and pass a function on hot paths to avoid building it.
+ * numbers into the message, and pass a function to avoid building it. That function is allocated
+ * at each call, so code that runs for every lock throws `InvariantError` itself.
  */
 export function invariant(condition: unknown, message: string | (() => string)): asserts condition {
   if (condition) return;

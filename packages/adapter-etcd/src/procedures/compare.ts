@@ -17,12 +17,21 @@ export function allHold(reader: StateReader, all: readonly Comparison[], work: W
 
 /** True when every key of the comparison satisfies it; an empty range counts as one absent key. */
 function holds(reader: StateReader, comparison: Comparison, work: Work): boolean {
-  const range = keyRange(comparison.key, comparison.rangeEnd);
-  const { operand } = comparison;
+  const { key, rangeEnd, operand } = comparison;
   // Comparing values takes as long as the operand at most.
   const cost = COST.visit + (typeof operand === 'object' ? bytesCost(operand.length) : 0);
   work.spend(COST.lookUp + cost);
-  if (range.single) return satisfies(reader.get(ETCD, range.from), comparison);
+  if (rangeEnd === '') return satisfies(reader.get(ETCD, key), comparison);
+  return holdsInRange(reader, comparison, work, cost);
+}
+
+function holdsInRange(
+  reader: StateReader,
+  comparison: Comparison,
+  work: Work,
+  cost: number,
+): boolean {
+  const range = keyRange(comparison.key, comparison.rangeEnd);
   let seen = false;
   let all = true;
   if (!isEmptyRange(range)) {

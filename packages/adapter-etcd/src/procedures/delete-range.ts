@@ -5,7 +5,7 @@ import { accessOf } from '../state/auth/keyspaces.ts';
 import { refuseDelete } from '../state/auth/operation-access.ts';
 import { ETCD, type EtcdRecord } from '../state/keyspace.ts';
 import { type DeleteOperation, readDelete } from '../state/operation.ts';
-import { isEmptyRange, keyRange } from '../wire/key-range.ts';
+import { isEmptyRange, type KeyRange, keyRange } from '../wire/key-range.ts';
 import { type Failure, failure, ProcedureId } from './outcome.ts';
 
 /** `previous` has the deleted records in key order, if the client asked for them. */
@@ -15,18 +15,22 @@ export interface DeleteResult {
   readonly previous: readonly { readonly key: ByteString; readonly record: EtcdRecord }[];
 }
 
+const NONE: DeleteResult['previous'] = [];
+
 export function applyDelete(tx: Transaction, operation: DeleteOperation): DeleteResult {
-  const previous: { key: ByteString; record: EtcdRecord }[] = [];
-  const range = keyRange(operation.key, operation.rangeEnd);
-  if (isEmptyRange(range)) return { kind: 'delete', deleted: 0, previous };
+  const { key, rangeEnd } = operation;
   const wanted = operation.previous && tx.wanted;
-  if (range.single) {
-    const record = tx.delete(ETCD, range.from);
-    // An Unlock after a Lock that timed out: that Lock must not create the key afterwards.
-    if (record === undefined) confirmKey(tx, ETCD, range.from);
-    if (wanted && record !== undefined) previous.push({ key: range.from, record });
-    return { kind: 'delete', deleted: record === undefined ? 0 : 1, previous };
-  }
+  if (rangeEnd !== '') return deleteAll(tx, keyRange(key, rangeEnd), wanted);
+  const record = tx.delete(ETCD, key);
+  // An Unlock after a Lock that timed out: that Lock must not create the key afterwards.
+  if (record === undefined) confirmKey(tx, ETCD, key);
+  const previous = wanted && record !== undefined ? [{ key, record }] : NONE;
+  return { kind: 'delete', deleted: record === undefined ? 0 : 1, previous };
+}
+
+function deleteAll(tx: Transaction, range: KeyRange, wanted: boolean): DeleteResult {
+  const previous: { key: ByteString; record: EtcdRecord }[] = [];
+  if (isEmptyRange(range)) return { kind: 'delete', deleted: 0, previous };
   const note = (key: ByteString, record: unknown): void => {
     previous.push({ key, record: record as EtcdRecord });
   };

@@ -27,10 +27,11 @@ import { txnProcedure } from './txn.ts';
 
 /** As in etcd, a put in either branch is enough, whichever branch is taken. */
 function putsSomething({ success, failure }: TxnOperation): boolean {
-  const puts = (operation: Operation): boolean =>
-    operation.kind === 'put' || (operation.kind === 'txn' && putsSomething(operation));
   return success.some(puts) || failure.some(puts);
 }
+
+const puts = (operation: Operation): boolean =>
+  operation.kind === 'put' || (operation.kind === 'txn' && putsSomething(operation));
 
 const etcdProcedures: readonly AnyProcedure[] = [
   heedingAlarms(putProcedure, () => true),

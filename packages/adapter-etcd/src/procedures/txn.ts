@@ -61,11 +61,19 @@ interface Plan {
 function choose(reader: StateReader, txn: TxnOperation, work: Work): Plan {
   const succeeded = allHold(reader, txn.comparisons, work);
   const branch = succeeded ? txn.success : txn.failure;
-  const steps = branch.map((step) => (step.kind === 'txn' ? choose(reader, step, work) : step));
+  const steps = branch.every(isStep) ? branch : chooseNested(reader, branch, work);
   return { kind: 'plan', succeeded, steps };
 }
 
 type Step = Exclude<Operation, TxnOperation>;
+
+const isStep = (operation: Operation): operation is Step => operation.kind !== 'txn';
+
+const chooseNested = (
+  reader: StateReader,
+  branch: readonly Operation[],
+  work: Work,
+): Plan['steps'] => branch.map((step) => (isStep(step) ? step : choose(reader, step, work)));
 
 /** The first error in the chosen branches, if any. Puts are checked before reads. */
 function check(
@@ -160,6 +168,8 @@ function checkRevision(reader: StateReader, range: RangeOperation): EtcdErrorNam
   return undefined;
 }
 
+const mayScan = ({ kind }: Step | Plan): boolean => kind === 'range' || kind === 'plan';
+
 class Execution {
   readonly #reader: StateReader;
   readonly #tx: Transaction | undefined;
@@ -176,13 +186,25 @@ class Execution {
     this.#revision = this.#before;
   }
 
-  run(plan: Plan): TxnResult {
-    const results = plan.steps.map((step) => this.#step(step));
-    return { kind: 'txn', succeeded: plan.succeeded, results };
+  run({ succeeded, steps }: Plan, isWhole = true): TxnResult {
+    const results = new Array<OperationResult>(
+      steps.length - Number(isWhole && this.#skipsLast(steps)),
+    );
+    for (let at = 0; at < results.length; at++) results[at] = this.#step(steps[at]!);
+    return { kind: 'txn', succeeded, results };
+  }
+
+  /**
+   * A lock's transaction ends by reading its queue. On the members where no client waits, such a
+   * read matters only if it counts against the budget.
+   */
+  #skipsLast(steps: Plan['steps']): boolean {
+    if (this.#tx?.wanted !== false || steps.at(-1)?.kind !== 'range') return false;
+    return this.#work.isNextScanFree === true && steps.findIndex(mayScan) === steps.length - 1;
   }
 
   #step(step: Step | Plan): OperationResult {
-    if (step.kind === 'plan') return this.run(step);
+    if (step.kind === 'plan') return this.run(step, false);
     if (step.kind === 'range') return { kind: 'range', selection: this.#select(step) };
     const tx = this.#tx;
     invariant(tx !== undefined, 'a read-only transaction holds a write');

@@ -7,6 +7,8 @@ export interface Work {
   /** These enclose one pass over a range of keys. */
   beginScan?(): void;
   endScan?(): void;
+  /** The next scan spends nothing, however long it is. */
+  readonly isNextScanFree?: boolean;
 }
 
 /**
@@ -64,6 +66,10 @@ export class FreeScans implements Work {
 
   constructor(budget: Work) {
     this.#budget = budget;
+  }
+
+  get isNextScanFree(): boolean {
+    return this.#second === 0;
   }
 
   beginScan(): void {

@@ -1,4 +1,4 @@
-import { type ByteString, distinctNames, NameMap, SINCE } from '@lockstep/model';
+import { type ByteString, distinctNames, SINCE } from '@lockstep/model';
 import { ownerAfterKey } from '../local/locks/removal.ts';
 import type { CommandSpec, Execution } from '../state/command.ts';
 import { bridgedValue, ownerAsText } from '../state/locks/bridge.ts';
@@ -12,6 +12,7 @@ import {
   memberValue,
   putMembers,
   removeMembers,
+  withoutRepeats,
 } from '../values/members.ts';
 import { CommandError, OVERFLOW, SYNTAX_ERROR, wrongArity } from '../wire/errors.ts';
 import { addIntegers, parseInteger, requireInteger } from '../wire/integer.ts';
@@ -42,9 +43,10 @@ function fieldOf(execution: Execution, argv: readonly ByteString[]): ByteString 
 /** HSET and HMSET. A repeated field gets its last value, at its first position. */
 function setFields(execution: Execution, argv: readonly ByteString[]): number {
   const hash = getHash(execution, argv[1]!);
-  const fields = new NameMap<ByteString>();
-  for (let i = 2; i < argv.length; i += 2) fields.set(argv[i]!, argv[i + 1]!);
-  const elements = fields.map((name, value) => ({ name, value }));
+  const fields = new Array<Element>((argv.length - 2) >> 1);
+  for (let i = 0; i < fields.length; i++)
+    fields[i] = { name: argv[2 + 2 * i]!, value: argv[3 + 2 * i]! };
+  const elements = withoutRepeats(fields);
   const added = putMembers(execution, argv[1]!, 'hash', hash, elements);
   execution.notify('h', 'hset', argv[1]!);
   return added;

@@ -39,6 +39,9 @@ import {
 
 type Condition = { readonly kind: 'NX' | 'XX' } | Comparison;
 
+const NX: Condition = { kind: 'NX' };
+const XX: Condition = { kind: 'XX' };
+
 interface SetOptions {
   condition: Condition | undefined;
   get: boolean;
@@ -62,7 +65,7 @@ function parseOptions(execution: Execution, argv: readonly ByteString[]): SetOpt
   };
   for (let i = 3; i < argv.length; i++) {
     const word = keyword(argv[i]!);
-    if (word === 'NX' || word === 'XX') setCondition(options, { kind: word });
+    if (word === 'NX' || word === 'XX') setCondition(options, word === 'NX' ? NX : XX);
     else if (word === 'GET') options.get = true;
     else if (word === 'FENCE') options.fence = true;
     else if (word === 'KEEPTTL') {

@@ -65,30 +65,29 @@ interface Addition {
   readonly pairs: readonly (readonly [score: number, member: ByteString])[];
 }
 
+const NO_OPTIONS: ReadonlySet<AddOption> = new Set();
+
 function parseAddition(argv: readonly ByteString[]): Addition {
-  const options = new Set<AddOption>();
+  let options = NO_OPTIONS;
   let at = 2;
   for (; at < argv.length; at++) {
-    const typed = argv[at]!.toUpperCase();
-    const option = ADD_OPTIONS.find((word) => word === typed);
-    if (option === undefined) break;
-    options.add(option);
+    const typed = argv[at]!.toUpperCase() as AddOption;
+    if (!ADD_OPTIONS.includes(typed)) break;
+    if (!options.has(typed)) options = new Set(options).add(typed);
   }
-  const has = (...words: AddOption[]) => words.filter((word) => options.has(word)).length;
   const count = argv.length - at;
   if (count === 0 || count % 2 === 1) throw new CommandError(SYNTAX_ERROR);
-  if (has('NX', 'XX') > 1) {
+  if (options.has('NX') && options.has('XX')) {
     throw new CommandError('ERR XX and NX options at the same time are not compatible');
   }
-  if (has('GT', 'LT', 'NX') > 1) {
+  if (Number(options.has('GT')) + Number(options.has('LT')) + Number(options.has('NX')) > 1) {
     throw new CommandError('ERR GT, LT, and/or NX options at the same time are not compatible');
   }
-  if (has('INCR') > 0 && count > 2) {
+  if (options.has('INCR') && count > 2) {
     throw new CommandError('ERR INCR option supports a single increment-element pair');
   }
-  const pairs = Array.from({ length: count / 2 }, (_, i) => {
-    return [parseScore(argv[at + 2 * i]!), argv[at + 2 * i + 1]!] as const;
-  });
+  const pairs = new Array<Addition['pairs'][number]>(count / 2);
+  for (let i = 0; i < pairs.length; i++, at += 2) pairs[i] = [parseScore(argv[at]!), argv[at + 1]!];
   return { options, pairs };
 }
 
@@ -143,7 +142,7 @@ function increment(execution: Execution, key: ByteString, addition: Addition): R
 
 function zincrby(execution: Execution, argv: readonly ByteString[]): Reply {
   const pairs = [[parseScore(argv[2]!), argv[3]!] as const];
-  return increment(execution, argv[1]!, { options: new Set(), pairs });
+  return increment(execution, argv[1]!, { options: NO_OPTIONS, pairs });
 }
 
 function zrem(execution: Execution, argv: readonly ByteString[]): Reply {

@@ -74,8 +74,9 @@ export interface CommandWatcher {
 export interface ExecutionOptions {
   readonly reader: StateReader;
   readonly tx?: Transaction;
-  readonly time: ClusterTimeMs;
-  readonly wall: WallTimeMs;
+  /** Default: those of the reader. */
+  readonly time?: ClusterTimeMs;
+  readonly wall?: WallTimeMs;
   readonly db: number;
   readonly principal: Principal;
   readonly client?: ClientIdentity | undefined;
@@ -95,22 +96,22 @@ export interface ExecutionOptions {
 
 /** Runs one command, and the commands nested in it, on a state. */
 export class CommandExecution implements Execution {
-  readonly reader: StateReader;
-  readonly tx: Transaction | undefined;
-  readonly time: ClusterTimeMs;
-  readonly wall: WallTimeMs;
-  readonly client: ClientIdentity | undefined;
-  readonly tenant: Tenant | undefined;
-  nested: boolean;
+  reader!: StateReader;
+  tx: Transaction | undefined;
+  time: ClusterTimeMs = 0;
+  wall: WallTimeMs = 0;
+  client: ClientIdentity | undefined;
+  tenant: Tenant | undefined;
+  nested = false;
   inScript = false;
-  db: number;
-  readonly #principal: Principal;
-  readonly #isQueued: boolean;
+  db = 0;
+  #principal: Principal = 0;
+  #isQueued = false;
   #allowance: Allowance | undefined;
-  readonly #budget: RequestBudget | undefined;
-  readonly #seed: number | undefined;
-  readonly #called: ExecutionOptions['called'];
-  readonly #watcher: CommandWatcher | undefined;
+  #budget: RequestBudget | undefined;
+  #seed: number | undefined;
+  #called: ExecutionOptions['called'];
+  #watcher: CommandWatcher | undefined;
   /** A lookup has missed since `#reportMisses` last ran. */
   #hasMissed = false;
   #hasWrittenWhenFull = false;
@@ -124,22 +125,38 @@ export class CommandExecution implements Execution {
   #depth = 0;
 
   constructor(options: ExecutionOptions) {
-    this.reader = options.reader;
+    this.begin(options);
+  }
+
+  /** Forgets the last command, and prepares for another. It must set every field. */
+  begin(options: ExecutionOptions): this {
+    const { reader } = options;
+    this.reader = reader;
     this.tx = options.tx;
-    this.time = options.time;
-    this.wall = options.wall;
+    this.time = options.time ?? reader.time;
+    this.wall = options.wall ?? reader.wall;
+    this.client = options.client;
+    this.tenant = tenantOf(reader, options.principal);
+    this.nested = options.nested ?? false;
+    this.inScript = false;
     this.db = options.db;
     this.#principal = options.principal;
-    this.client = options.client;
-    this.tenant = tenantOf(options.reader, options.principal);
-    this.nested = options.nested ?? false;
     this.#isQueued = options.isQueued ?? false;
     this.#allowance = options.allowance;
+    this.#budget = options.budget;
+    this.#seed = options.seed;
     this.#called = options.called;
     this.#watcher = options.watcher;
-    this.#seed = options.seed;
-    this.#budget = options.budget;
+    this.#hasMissed = false;
+    this.#hasWrittenWhenFull = false;
+    this.#drawn = 0;
+    this.#spent = 0;
+    this.#readCredit = 0;
+    this.#credit = undefined;
+    this.#withheld = 0;
+    this.#depth = 0;
     if (this.#budget?.isGranted === false) this.#grant(this.#budget);
+    return this;
   }
 
   #grant(budget: RequestBudget): void {

@@ -75,9 +75,9 @@ function runOne(
   { db, client, argv }: CommandArguments,
   watcher?: CommandWatcher,
 ): Reply {
-  const { time, wall, principal } = tx;
+  const { principal } = tx;
   const budget = newRequestBudget(tx);
-  const options = { reader: tx, tx, time, wall, principal, db, client, watcher, budget };
+  const options = { reader: tx, tx, principal, db, client, watcher, budget };
   return runCommand(loggedExecution(options), argv);
 }
 
@@ -145,9 +145,9 @@ const transaction: Procedure<TransactionArguments, Reply> = {
     if (tx.outOfSpace && commands.some((queued) => addsData(tx, queued))) {
       return error(`EXECABORT Transaction discarded because of: ${OUT_OF_MEMORY}`);
     }
-    const { time, wall, principal } = tx;
+    const { principal } = tx;
     const allowance = { ...DEFAULT_BUDGET };
-    const options = { reader: tx, tx, time, wall, principal, client, nested: true, allowance };
+    const options = { reader: tx, tx, principal, client, nested: true, allowance };
     const run = (watcher?: CommandWatcher): Reply[] =>
       runQueued(
         { ...options, watcher, isQueued: true, budget: newRequestBudget(tx) },
@@ -232,8 +232,7 @@ export const redisExtension: Extension = {
   ],
   waiters: [
     ...popWaiterKinds(blockingPops, (tx, db) => {
-      const { time, wall, principal } = tx;
-      return new CommandExecution({ reader: tx, tx, time, wall, principal, db, nested: true });
+      return new CommandExecution({ reader: tx, tx, principal: tx.principal, db, nested: true });
     }),
     streamReaders,
     absentWatchers,

@@ -44,7 +44,8 @@ export function runQueued(
   let options = first;
   const runUpTo = (end: number) => {
     let inDatabase: ExecutionOptions | undefined;
-    for (const { db, argv } of commands.slice(results.length, end)) {
+    while (results.length < Math.min(end, commands.length)) {
+      const { db, argv } = commands[results.length]!;
       if (inDatabase?.db !== db) inDatabase = { ...options, db };
       results.push(runCommand(loggedExecution(inDatabase), argv, permissionLost));
     }

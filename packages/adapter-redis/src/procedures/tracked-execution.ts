@@ -35,9 +35,20 @@ export function declaredReads(
   return reads ? (keysOf(spec, argv, (words) => resolveCommand(words, featureLevel)) ?? []) : [];
 }
 
-/** At apply, tracked reads become events, which orders them with the transaction's changes. */
+/** A state machine runs one command at a time, so all of them use one object. */
+const reused = new WeakMap<StateReader, CommandExecution>();
+
+/**
+ * The execution is valid until the next call. Tracked reads become events, which orders them with
+ * the transaction's changes.
+ */
 export function loggedExecution(options: ExecutionOptions): CommandExecution {
-  return options.client?.tracked === true ? emitting(options) : new CommandExecution(options);
+  if (options.client?.tracked === true) return emitting(options);
+  const execution = reused.get(options.reader)?.begin(options);
+  if (execution !== undefined) return execution;
+  const first = new CommandExecution(options);
+  reused.set(options.reader, first);
+  return first;
 }
 
 function emitting(options: ExecutionOptions): CommandExecution {

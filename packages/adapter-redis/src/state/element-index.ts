@@ -76,7 +76,10 @@ export class ElementIndex implements KeyspaceIndex<ElementValue> {
     const name = key.slice(ID_BYTES);
     elements.names.changed(name, before, after);
     elements.searchedPages?.delete(Math.floor(numberOf(name) / PAGE_ITEMS));
-    const [from, to] = [rankValue(before?.value), rankValue(after?.value)];
+    const from = rankValue(before?.value);
+    const to = rankValue(after?.value);
+    // A stream's run keeps its position when it gets another entry.
+    if (from !== undefined && Object.is(from, to)) return;
     if (from !== undefined) elements.scores.remove({ name, value: from });
     if (to !== undefined) elements.scores.add({ name, value: to });
     if (elements.names.isEmpty) this.#collections.delete(collection);

@@ -37,13 +37,13 @@ function avalanche(value: number): number {
 
 interface Bucket {
   /** Number of leading hash bits that the keys share. */
-  readonly depth: number;
+  depth: number;
   readonly keys: ByteString[];
   /** Cached, so that paging does not have to hash long keys again. */
   readonly hashes: number[];
   /**
    * So many leading keys are sorted by hash, then by key. Newer keys are sorted when the bucket is
-   * read or full, because most locks are gone by then.
+   * read, because most keyspaces are seldom scanned.
    */
   sorted: number;
 }
@@ -156,8 +156,9 @@ export class ScanIndex implements KeyspaceIndex {
     for (;;) {
       const bucket = this.#directory[this.#slot(hash)]!;
       const isFull = bucket.keys.length >= BUCKET_KEYS_MAX;
-      if (isFull) sort(bucket);
       if (!isFull || bucket.depth >= DEPTH_MAX) {
+        // It cannot be split, so a removal must not have to compare all its keys.
+        if (isFull) sort(bucket);
         bucket.keys.push(key);
         bucket.hashes.push(hash);
         return;
@@ -171,13 +172,10 @@ export class ScanIndex implements KeyspaceIndex {
     const depth = bucket.depth + 1;
     const span = 2 ** (this.#depth - depth);
     const first = Math.floor(this.#slot(hash) / (2 * span)) * 2 * span;
-    const boundary = firstFrom(bucket, (first + span) * 2 ** (HASH_BITS - this.#depth));
-    const low = part(bucket, depth, 0, boundary);
-    const high = part(bucket, depth, boundary, bucket.keys.length);
-    for (let i = 0; i < span; i++) {
-      this.#directory[first + i] = low;
-      this.#directory[first + span + i] = high;
-    }
+    const high = takeFrom(bucket, (first + span) * 2 ** (HASH_BITS - this.#depth));
+    bucket.depth = depth;
+    high.depth = depth;
+    this.#directory.fill(high, first + span, first + 2 * span);
   }
 
   #double(): void {
@@ -230,8 +228,26 @@ export function* everyKey(index: ScanIndex | undefined): Generator<ByteString> {
   }
 }
 
-function part({ keys, hashes }: Bucket, depth: number, from: number, to: number): Bucket {
-  return { depth, keys: keys.slice(from, to), hashes: hashes.slice(from, to), sorted: to - from };
+/** Moves the keys whose hash is at least `boundary` to a new bucket. Both keep their order. */
+function takeFrom(bucket: Bucket, boundary: number): Bucket {
+  const { keys, hashes, sorted } = bucket;
+  const high = emptyBucket(0);
+  let kept = 0;
+  for (let at = 0; at < keys.length; at++) {
+    const hash = hashes[at]!;
+    if (hash < boundary) {
+      keys[kept] = keys[at]!;
+      hashes[kept++] = hash;
+      continue;
+    }
+    high.keys.push(keys[at]!);
+    high.hashes.push(hash);
+    if (at < sorted) high.sorted++;
+  }
+  keys.length = kept;
+  hashes.length = kept;
+  bucket.sorted -= high.sorted;
+  return high;
 }
 
 /** Index of the first sorted key whose hash is at least `hash`. */

@@ -23,12 +23,13 @@ export function makeId(ms: bigint, sequence: bigint): StreamId {
 }
 
 function half(value: bigint): ByteString {
-  const [high, low] = [Number(value >> 32n), Number(value & 0xffff_ffffn)];
-  return String.fromCharCode(
-    ...[high >>> 24, (high >>> 16) & 0xff, (high >>> 8) & 0xff, high & 0xff],
-    ...[low >>> 24, (low >>> 16) & 0xff, (low >>> 8) & 0xff, low & 0xff],
-  );
+  const high = Number(value >> 32n);
+  const low = Number(value & 0xffff_ffffn);
+  return quarter(high) + quarter(low);
 }
+
+const quarter = (value: number): ByteString =>
+  String.fromCharCode(value >>> 24, (value >>> 16) & 0xff, (value >>> 8) & 0xff, value & 0xff);
 
 /** `1795973219813-0`. */
 export function idText(id: StreamId): ByteString {

@@ -112,8 +112,12 @@ export function stringValue(text: ByteString): StringValue {
   return { kind: 'string', text };
 }
 
+/** A lock's record stores only its owner, and a command reads the value many times. */
+let lastClaimed: StringValue = { kind: 'string', text: '', claimed: true };
+
 export function claimedValue(text: ByteString): StringValue {
-  return { kind: 'string', text, claimed: true };
+  if (text !== lastClaimed.text) lastClaimed = { kind: 'string', text, claimed: true };
+  return lastClaimed;
 }
 
 /**

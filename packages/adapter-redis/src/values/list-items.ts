@@ -11,7 +11,7 @@ import {
 import type { Execution } from '../state/command.ts';
 import { numberKey } from '../state/element-index.ts';
 import { keyspaceOf } from '../state/keyspaces.ts';
-import { type Collection, type LargeCollection, sizeOf } from '../state/value.ts';
+import { type Collection, type Element, type LargeCollection, sizeOf } from '../state/value.ts';
 import { putCollection, writing } from './access.ts';
 import { staysSmall } from './members.ts';
 
@@ -21,7 +21,7 @@ import { staysSmall } from './members.ts';
  */
 export type End = 'head' | 'tail';
 
-const asElement = (text: ByteString) => ({ name: '', value: text });
+const asElement = (text: ByteString): Element => ({ name: '', value: text });
 
 export function itemAt(execution: Execution, list: Collection, index: number): ByteString {
   execution.spend(readSteps(list));
@@ -67,7 +67,7 @@ export function pushItems(
   const added = items.map(asElement);
   const before = list === undefined ? [] : list.elements;
   if (before !== undefined && staysSmall(before, added)) {
-    const elements = end === 'tail' ? [...before, ...added] : [...added.reverse(), ...before];
+    const elements = end === 'tail' ? before.concat(added) : added.reverse().concat(before);
     putCollection(execution, key, { ...list, kind: 'list', elements });
     return elements.length;
   }

@@ -1,4 +1,4 @@
-import type { ByteString } from '@lockstep/model';
+import { type ByteString, NameMap } from '@lockstep/model';
 import { mark } from '@lockstep/state-machine';
 import {
   elementsOf,
@@ -32,6 +32,29 @@ export type NamedKind = 'set' | 'hash' | 'zset';
 const SMALL_ELEMENTS_MAX = 128;
 const SMALL_BYTES_MAX = 4096;
 
+/** Comparing so many names with each other costs less than hashing them. */
+const COMPARED_NAMES_MAX = 8;
+
+const NO_ELEMENTS: readonly Element[] = [];
+const nameOf = ({ name }: Element): ByteString => name;
+
+/** -1 if no element before `end` has the name. */
+function positionOf(elements: readonly Element[], name: ByteString, end = elements.length): number {
+  for (let at = 0; at < end; at++) if (elements[at]!.name === name) return at;
+  return -1;
+}
+
+/** A repeated name gets its last value, at its first position. */
+export function withoutRepeats(elements: readonly Element[]): readonly Element[] {
+  if (elements.length <= COMPARED_NAMES_MAX && !elements.some(isRepeat)) return elements;
+  const byName = new NameMap<Element>();
+  for (const element of elements) byName.set(element.name, element);
+  return [...byName.values()];
+}
+
+const isRepeat = ({ name }: Element, at: number, all: readonly Element[]): boolean =>
+  positionOf(all, name, at) !== -1;
+
 export function memberValue(
   execution: Execution,
   value: Collection | undefined,
@@ -43,7 +66,8 @@ export function memberValue(
   if (value.elements === undefined) {
     return elementValue(execution.reader, execution.db, value, name);
   }
-  return value.elements.find((element) => element.name === name)?.value;
+  const at = positionOf(value.elements, name);
+  return at === -1 ? undefined : value.elements[at]!.value;
 }
 
 /**
@@ -132,7 +156,8 @@ export function putMembers(
   effect: 'put' | 'adjusted' = 'put',
 ): number {
   const count = writeMembers(execution, key, kind, former, added);
-  const [keyspace, names] = [keyspaceOf(execution.db), added.map(({ name }) => name)];
+  const keyspace = keyspaceOf(execution.db);
+  const names = added.map(nameOf);
   const areHolds = execution.inScript === true && 'if-timed';
   mark(writing(execution), { keyspace, key, names, effect, isNew: count > 0, areHolds });
   return count;
@@ -145,12 +170,16 @@ function writeMembers(
   former: Collection | undefined,
   added: readonly Element[],
 ): number {
-  const before = former === undefined ? [] : former.elements;
+  const before = former === undefined ? NO_ELEMENTS : former.elements;
   if (before !== undefined && staysSmall(before, added)) {
     // Each added element is searched for among the others.
     execution.spend((added.length * (before.length + added.length)) >> 1);
     const elements = merged(kind, before, added);
-    putCollection(execution, key, { ...former, kind, elements });
+    putCollection(
+      execution,
+      key,
+      former === undefined ? { kind, elements } : { ...former, elements },
+    );
     return elements.length - before.length;
   }
   const tx = writing(execution);
@@ -225,15 +254,19 @@ export function staysSmall(before: readonly Element[], added: readonly Element[]
   return bytes <= SMALL_BYTES_MAX;
 }
 
+/** The result is stored, so it has no room to grow: `push` would reserve some for 16 more. */
 function merged(kind: NamedKind, before: readonly Element[], added: readonly Element[]): Element[] {
-  const elements = [...before];
+  const elements = before.concat(added);
+  let count = before.length;
   for (const element of added) {
-    const at = elements.findIndex(({ name }) => name === element.name);
-    if (kind === 'zset') {
-      if (at >= 0) elements.splice(at, 1);
-      const position = elements.findIndex((other) => comesBefore(element, other));
-      elements.splice(position < 0 ? elements.length : position, 0, element);
-    } else elements[at < 0 ? elements.length : at] = element;
+    let at = positionOf(elements, element.name, count);
+    if (at === -1) at = count++;
+    // In a sorted set, the element moves from there to its rank.
+    for (; kind === 'zset' && at > 0 && comesBefore(element, elements[at - 1]!); at--)
+      elements[at] = elements[at - 1]!;
+    for (; kind === 'zset' && at + 1 < count && comesBefore(elements[at + 1]!, element); at++)
+      elements[at] = elements[at + 1]!;
+    elements[at] = element;
   }
-  return elements;
+  return count === elements.length ? elements : elements.slice(0, count);
 }

@@ -12,7 +12,7 @@ import {
   writeCommandHead,
 } from '@lockstep/model';
 import { FENCED_WRITE, type Procedure, type Transaction } from '@lockstep/state-machine';
-import { decodeIdentities, type Identity } from '../state/acl.ts';
+import { type Identity, readIdentities } from '../state/acl.ts';
 import { createBridgedParent } from '../state/locks/bridge.ts';
 import { admitCreate } from '../state/locks/bridge-claims.ts';
 import { isSequential } from '../state/locks/recognize.ts';
@@ -29,29 +29,29 @@ import { ErrorCode } from '../wire/errors.ts';
 
 /** One operation, and the identities of the connection that asks for it. */
 interface ChangeArguments {
-  readonly identities: Uint8Array;
+  readonly identities: BinaryReader;
   readonly operation: TreeOperation;
 }
 
 interface MultiArguments {
-  readonly identities: Uint8Array;
+  readonly identities: BinaryReader;
   readonly operations: readonly TreeOperation[];
 }
 
 /** Its identities are decoded only if an ACL needs them. */
 class SessionRequester implements Requester {
   readonly lease: LeaseHandle;
-  readonly #encoded: Uint8Array;
+  readonly #encoded: BinaryReader;
   #identities: readonly Identity[] | undefined;
 
-  constructor({ session }: Transaction, encoded: Uint8Array) {
+  constructor({ session }: Transaction, encoded: BinaryReader) {
     invariant(session !== undefined, 'a change of the tree came without a session');
     this.lease = session.lease;
     this.#encoded = encoded;
   }
 
   get identities(): readonly Identity[] {
-    this.#identities ??= decodeIdentities(this.#encoded);
+    this.#identities ??= readIdentities(this.#encoded);
     return this.#identities;
   }
 }
@@ -70,7 +70,7 @@ function changeProcedure(number: number, name: string): Procedure<ChangeArgument
     version: 1,
     name: `zookeeper.${name}`,
     readOnly: false,
-    decode: (reader) => ({ identities: reader.bytes(), operation: decodeOperation(reader) }),
+    decode: (reader) => ({ identities: reader.part(), operation: decodeOperation(reader) }),
     describe: ({ operation }) => ({ keys: [operation.path] }),
     run(tx, { identities, operation }): OperationResult {
       if (tx.outOfSpace && adds(operation)) return { error: ErrorCode.QuotaExceeded };
@@ -98,7 +98,7 @@ export const multi: Procedure<MultiArguments, readonly OperationResult[]> = {
   name: 'zookeeper.multi',
   readOnly: false,
   decode(reader) {
-    const identities = reader.bytes();
+    const identities = reader.part();
     const operations: TreeOperation[] = [];
     for (let left = reader.varint(); left > 0; left--) operations.push(decodeOperation(reader));
     return { identities, operations };

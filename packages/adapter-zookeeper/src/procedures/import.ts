@@ -26,6 +26,7 @@ import {
   findNode,
   isSystemPath,
   NodeMode,
+  newNodeKey,
   nodeKey,
   ZOOKEEPER_KEYSPACE,
 } from '../state/tree.ts';
@@ -116,7 +117,7 @@ function putNode(tx: Transaction, node: ImportedNode, children: number): void {
     data: isLong ? undefined : data,
   });
   const session = owner === 0n ? undefined : tx.leaseById(LeaseKind.ZooKeeper, owner);
-  tx.put(ZOOKEEPER_KEYSPACE, nodeKey(path), value, session && { lease: session.handle });
+  tx.put(ZOOKEEPER_KEYSPACE, newNodeKey(path), value, session && { lease: session.handle });
   if (!isLong) return;
   const bytes = copyBytes(fromByteString(data));
   tx.put(ZOOKEEPER_KEYSPACE, dataKey(path), { kind: 'data', bytes });
@@ -148,7 +149,7 @@ const importTypes: Procedure<readonly ImportedType[], undefined> = {
       const typed = withFields(node, { mode: modeOfType(type), ttlMs, modifiedAt });
       // The index of reapable nodes looks only at new records.
       tx.delete(ZOOKEEPER_KEYSPACE, nodeKey(path));
-      tx.put(ZOOKEEPER_KEYSPACE, nodeKey(path), typed);
+      tx.put(ZOOKEEPER_KEYSPACE, newNodeKey(path), typed);
     }
     return undefined;
   },

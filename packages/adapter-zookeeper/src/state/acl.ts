@@ -1,4 +1,4 @@
-import { BinaryReader, BinaryWriter, type ByteString } from '@lockstep/model';
+import { type BinaryReader, BinaryWriter, type ByteString } from '@lockstep/model';
 import { isInSubnet, parseSubnet } from '../wire/addresses.ts';
 import { Permission } from '../wire/opcodes.ts';
 
@@ -183,8 +183,7 @@ export function encodeIdentities(identities: readonly Identity[]): Uint8Array {
   return writer.copy();
 }
 
-export function decodeIdentities(bytes: Uint8Array): readonly Identity[] {
-  const reader = new BinaryReader(bytes);
+export function readIdentities(reader: BinaryReader): readonly Identity[] {
   const identities: Identity[] = [];
   for (let left = reader.varint(); left > 0; left--) {
     identities.push({ scheme: reader.byteString(), id: reader.byteString() });

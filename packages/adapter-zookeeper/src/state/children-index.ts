@@ -1,5 +1,5 @@
 import type { ByteString } from '@lockstep/model';
-import type { KeyspaceIndex, LiveRecord } from '@lockstep/state-machine';
+import { type KeyspaceIndex, KeyTable, type LiveRecord } from '@lockstep/state-machine';
 import { OPEN_ACL } from './acl.ts';
 import { SortedNames } from './sorted-names.ts';
 import type { TreeValue } from './tree.ts';
@@ -13,12 +13,21 @@ const CONTAINER = 2;
 const TTL = 3;
 const SEQUENCE_NUMBERS = 2 ** 31;
 
+/** The children of one node. A lock without contenders has one, which needs no list. */
+interface Family {
+  /** The parent's path. */
+  readonly key: ByteString;
+  children: ByteString | SortedNames;
+}
+
+const sizeOf = ({ children }: Family): number => (typeof children === 'string' ? 1 : children.size);
+
 /**
  * A member-local index of each node's children, and of the nodes that the reaper checks.
  * Procedures may use only the sorted listings: a set's insertion order can differ between members.
  */
 export class ChildrenIndex implements KeyspaceIndex<TreeValue> {
-  readonly #families = new Map<ByteString, SortedNames>();
+  readonly #families = new KeyTable<Family>();
   readonly #reapable = new Set<ByteString>();
   /** By path: the share of its sequence numbers that a node has used, from half on. */
   readonly numbersUsed = new Map<ByteString, number>();
@@ -65,8 +74,12 @@ export class ChildrenIndex implements KeyspaceIndex<TreeValue> {
     }
     const parent = parentOfKey(key);
     const family = this.#families.get(parent);
-    if (family === undefined) this.#families.set(parent, new SortedNames([key]));
-    if (family === undefined || family.add(key)) this.#nodes++;
+    if (family === undefined) this.#families.add({ key: parent, children: key });
+    else {
+      if (typeof family.children === 'string') family.children = new SortedNames([family.children]);
+      if (!family.children.add(key)) return;
+    }
+    this.#nodes++;
   }
 
   #remove(key: ByteString): void {
@@ -74,9 +87,11 @@ export class ChildrenIndex implements KeyspaceIndex<TreeValue> {
     if (this.#permanent.includes(key)) return;
     const parent = parentOfKey(key);
     const family = this.#families.get(parent);
-    if (family?.delete(key) !== true) return;
+    if (family === undefined) return;
+    const { children } = family;
+    if (typeof children === 'string' ? children !== key : !children.delete(key)) return;
     this.#nodes--;
-    if (family.size === 0) this.#families.delete(parent);
+    if (typeof children === 'string' || children.size === 0) this.#families.delete(parent);
   }
 
   /** Names of the children in byte order. */
@@ -89,7 +104,8 @@ export class ChildrenIndex implements KeyspaceIndex<TreeValue> {
   family(path: ByteString): { keys: readonly ByteString[]; nameAt: number } {
     // The name follows the key's letter, the parent's path and a slash.
     const nameAt = path === '/' ? 2 : path.length + 2;
-    return { keys: this.#families.get(path)?.list() ?? NONE, nameAt };
+    const children = this.#families.get(path)?.children;
+    return { keys: typeof children === 'string' ? [children] : (children?.list() ?? NONE), nameAt };
   }
 
   /** Number of nodes below a path at any depth. */
@@ -98,8 +114,8 @@ export class ChildrenIndex implements KeyspaceIndex<TreeValue> {
     if (!this.#families.has(path)) return 0;
     const below = `${path}/`;
     let count = 0;
-    for (const [parent, names] of this.#families) {
-      if (parent === path || parent.startsWith(below)) count += names.size;
+    for (const family of this.#families.values()) {
+      if (family.key === path || family.key.startsWith(below)) count += sizeOf(family);
     }
     return count;
   }

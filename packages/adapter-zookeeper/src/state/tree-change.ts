@@ -31,6 +31,7 @@ import {
   dataWithin,
   NodeMode,
   type NodeValue,
+  newNodeKey,
   nodeAt,
   nodeKey,
   QUOTA_KEY,
@@ -57,7 +58,9 @@ export class TreeChange implements Drafts {
   readonly #requester: Requester;
   readonly #zxid: Revision;
   readonly #drafts = new DraftList();
-  #events: NodeChanged[] | undefined;
+  /** Most commands have one event. */
+  #firstEvent: NodeChanged | undefined;
+  #laterEvents: NodeChanged[] | undefined;
   /** Undefined while `/zookeeper/quota` has had no child. */
   #quotas: Quotas | undefined;
 
@@ -105,8 +108,9 @@ export class TreeChange implements Drafts {
   /** Writes the drafts, then emits the watch events. */
   commit(): void {
     for (let draft = this.#drafts.first; draft; draft = draft.next) this.#write(draft);
-    if (this.#events === undefined) return;
-    for (const event of this.#events) this.tx.emit(ZOOKEEPER_PROTOCOL, event);
+    if (this.#firstEvent !== undefined) this.tx.emit(ZOOKEEPER_PROTOCOL, this.#firstEvent);
+    if (this.#laterEvents === undefined) return;
+    for (const event of this.#laterEvents) this.tx.emit(ZOOKEEPER_PROTOCOL, event);
   }
 
   find(key: ByteString): NodeValue | undefined {
@@ -163,8 +167,9 @@ export class TreeChange implements Drafts {
 
   #event(type: NodeChanged['type'], path: ByteString, acl: Acl, parentAcl: Acl): void {
     const event: NodeChanged = { kind: 'node', type, path, zxid: this.#zxid, acl, parentAcl };
-    if (this.#events === undefined) this.#events = [event];
-    else this.#events.push(event);
+    if (this.#firstEvent === undefined) this.#firstEvent = event;
+    else if (this.#laterEvents === undefined) this.#laterEvents = [event];
+    else this.#laterEvents.push(event);
   }
 
   #create(operation: CreateOperation): OperationResult {
@@ -179,7 +184,7 @@ export class TreeChange implements Drafts {
       operation.sequential && parent.creates < 0 && operation.mode === NodeMode.Ephemeral;
     if (jumpsQueue && this.tx.featureLevel >= SINCE.zookeeperLastNumber)
       return fails(ErrorCode.BadArguments);
-    const key = nodeKey(operation.path + suffix);
+    const key = newNodeKey(operation.path, suffix);
     if (this.find(key) !== undefined) return fails(ErrorCode.NodeExists);
     if (parent.mode === NodeMode.Ephemeral) return fails(ErrorCode.NoChildrenForEphemerals);
     // A slice shares the key's bytes, where a second concatenation would be copied again.

@@ -84,9 +84,10 @@ export interface Stat {
 }
 
 /** A key is a path after one letter, which distinguishes stat records from data records. */
-export const nodeKey = (path: ByteString): ByteString =>
-  // `+` gives a pair of strings, which is slower to hash and to compare.
-  ['n', path].join('');
+export const nodeKey = (path: ByteString): ByteString => `n${path}`;
+/** For a key that will be stored. `+` gives a pair of strings, which would take more memory. */
+export const newNodeKey = (path: ByteString, suffix = ''): ByteString =>
+  ['n', path, suffix].join('');
 export const dataKey = (path: ByteString): ByteString => `d${path}`;
 
 /** Path of a stat record's key; undefined for the key of a data record. */

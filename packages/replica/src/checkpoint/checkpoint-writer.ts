@@ -174,11 +174,16 @@ export class CheckpointWriter implements CheckpointSink {
     );
     this.#midEntry = false;
     this.#position = position;
-    const { clock, flushBytes, renewalsMs, backlogBytesMax = Infinity } = this.#options;
-    const mayWait = onlyRenews && !this.#closed && this.backlogBytes <= backlogBytesMax;
-    if (this.#gatheredBytes >= flushBytes) this.#flush();
+    if (this.#gatheredBytes >= this.#options.flushBytes) this.#flush();
+    else if (onlyRenews) this.#awaitMoreRenewals();
+    else this.#arm();
+  }
+
+  #awaitMoreRenewals(): void {
+    const { clock, renewalsMs, backlogBytesMax = Infinity } = this.#options;
+    const mayWait = !this.#closed && this.backlogBytes <= backlogBytesMax;
     // The log is preallocated, so it is a batch that finds a full disk in an idle cluster.
-    else if (!mayWait || !renewalsMs || this.#store.isShortOfSpace) this.#arm();
+    if (!mayWait || !renewalsMs || this.#store.isShortOfSpace) this.#arm();
     else this.#renewalsTimer ??= clock.setTimer(renewalsMs, () => this.hurry());
   }
 
@@ -248,7 +253,10 @@ export class CheckpointWriter implements CheckpointSink {
   }
 
   #arm(): void {
-    if (this.#timer !== undefined || this.#busy || this.#closed) return;
+    if (this.#timer === undefined && !this.#busy && !this.#closed) this.#startInterval();
+  }
+
+  #startInterval(): void {
     const bytes = this.#gatheredBytes;
     this.#timer = this.#options.clock.setTimer(this.#options.flushMs, () => {
       this.#timer = undefined;

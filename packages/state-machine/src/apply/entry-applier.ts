@@ -182,7 +182,8 @@ export class EntryApplier {
     const record = slot.record!;
     if (definition.expired === undefined) this.#tx.delete(definition, slot.key);
     else definition.expired(this.#tx, slot.key, record);
-    invariant(slot.record !== record, () => `expiry left a record of ${definition.name} as it was`);
+    if (slot.record === record)
+      throw new InvariantError(`expiry left a record of ${definition.name} as it was`);
   }
 
   /** Checks a run against the duplicate table, once. */

@@ -48,6 +48,7 @@ const UNCHECKED_BYTES_MAX = 64 * 1024;
 /** Rough memory per byte of a command for what it adds beside records: leases, waiters. */
 const COMMAND_COST_FACTOR = 16;
 
+const NO_BYTES = Buffer.alloc(0);
 const UNWANTED: CommandOutcome = { kind: 'done', result: undefined, revision: 0 };
 const OUTDATED: CommandOutcome = { kind: 'void', reason: 'denied', cause: CHANGED_MEANWHILE };
 
@@ -61,6 +62,7 @@ export class TransactionRunner {
   readonly #tx: MachineTransaction;
   readonly #ledger: Ledger | undefined;
   readonly #refusals: RefusalLog;
+  readonly #reader = new BinaryReader(NO_BYTES);
   readonly #head: TransactionHead = {
     origin: 0,
     incarnation: 0,
@@ -106,7 +108,7 @@ export class TransactionRunner {
     overtaking: Overtaking | undefined,
   ): CommandOutcome {
     const tx = this.#tx;
-    const reader = new BinaryReader(command);
+    const reader = this.#reader.restart(command);
     const head = this.#head;
     let procedure: AnyProcedure;
     let argument: unknown;
@@ -129,6 +131,9 @@ export class TransactionRunner {
       if (!(error instanceof BinaryFormatError)) throw error;
       probe('malformed command');
       return voided('malformed');
+    } finally {
+      // A large command must not stay in memory.
+      reader.restart(NO_BYTES);
     }
     if (annotation?.condition && !holds(tx, annotation.condition)) return OUTDATED;
     head.origin = run.origin;

@@ -3,6 +3,7 @@ import type { SystemRow } from '../records/checkpoint-rows.ts';
 import type { CompactionSink, HistoryTable } from '../records/history.ts';
 import type { KeyspaceTable } from '../records/keyspace.ts';
 import { RECORD_OVERHEAD_BYTES } from '../records/record.ts';
+import { ScratchList } from '../records/scratch-list.ts';
 import { crowding } from '../store/history-room.ts';
 import type { Store } from '../store/store.ts';
 
@@ -18,7 +19,7 @@ const HASTE_MAX = 16;
  */
 export class EntryTail {
   readonly #store: Store;
-  readonly #rows: SystemRow[] = [];
+  readonly #rows = new ScratchList<SystemRow>();
 
   constructor(store: Store) {
     this.#store = store;
@@ -36,7 +37,8 @@ export class EntryTail {
     if (costlyInvariants.areOn) invariant(tables.every(isTracked), 'an unused table has changed');
     for (const table of usedTables) this.#finishKeyspace(table);
     this.#free();
-    while (this.#rows.length > 0) unwritten.noteRow(this.#rows.pop()!);
+    for (let i = 0; i < this.#rows.length; i++) unwritten.noteRow(this.#rows.at(i));
+    this.#rows.clear();
     meta.appliedIndex = index;
     meta.appliedTerm = term;
     unwritten.endEntry();

@@ -21,8 +21,8 @@ export interface Procedure<A = unknown, R = unknown> {
   readonly since?: number;
   /** Applied only to the state of a stopped member. A leader never accepts it into the log. */
   readonly offline?: boolean;
-  /** Bytes are views on the log entry, so copy any that are stored. A BinaryFormatError voids the
-   * command on every member, since all members decode alike. */
+  /** Bytes are views on the log entry, so copy any that are stored. Do not keep the reader. A
+   * BinaryFormatError voids the command on every member, since all members decode alike. */
   decode(reader: BinaryReader): A;
   /** The result goes to the origin's adapter. Return errors that a client can cause. */
   run(tx: Transaction, args: A): R;

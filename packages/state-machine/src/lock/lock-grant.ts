@@ -1,9 +1,10 @@
-import { type ByteString, invariant, type MemberId, SINCE } from '@lockstep/model';
+import { type ByteString, InvariantError, type MemberId, SINCE } from '@lockstep/model';
 import type { AnyKeyspace, LiveRecord, Transaction } from '../contract.ts';
 import type { LockClaim } from '../records/lock-claim.ts';
 
 export function lockFacet(keyspace: AnyKeyspace): NonNullable<AnyKeyspace['lock']> {
-  invariant(keyspace.lock !== undefined, () => `keyspace ${keyspace.name} holds no locks`);
+  if (keyspace.lock === undefined)
+    throw new InvariantError(`keyspace ${keyspace.name} holds no locks`);
   return keyspace.lock;
 }
 

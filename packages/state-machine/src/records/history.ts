@@ -2,6 +2,7 @@ import {
   type BinaryReader,
   type BinaryWriter,
   type ByteString,
+  InvariantError,
   invariant,
   type Revision,
 } from '@lockstep/model';
@@ -130,7 +131,7 @@ export class HistoryTable {
     live: boolean,
     sizeBytes: number,
   ): void {
-    invariant(sizeBytes < SIZE_RANGE, () => `version of ${sizeBytes} bytes`);
+    if (sizeBytes >= SIZE_RANGE) throw new InvariantError(`version of ${sizeBytes} bytes`);
     this.#push(key, revision, sub, live, sizeBytes);
     this.#index.append(revision, sub, live, key);
   }

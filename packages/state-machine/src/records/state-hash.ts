@@ -89,8 +89,8 @@ export interface Lanes {
  * millions, so the same two fields also say that a row has no hash.
  */
 export interface Hashed {
-  /** Undefined if the row is not stored. If it is `waiting`, `b` is its position in that list. */
-  a: number | 'waiting' | undefined;
+  /** Undefined if the row is not stored. While it waits to be written, `b` is its position. */
+  a: number | 'waits-new' | 'waits-stored' | undefined;
   b: number;
 }
 

@@ -14,6 +14,10 @@ import { DeadlineEntry } from './deadline-index.ts';
 import type { KeyspaceTable } from './keyspace.ts';
 import { claimantOf, decodeClaim, LOCK_WAITER_KIND } from './lock-claim.ts';
 
+const NO_IDS: readonly number[] = [];
+
+const without = <T>(items: readonly T[], gone: T): T[] => items.filter((item) => item !== gone);
+
 /** Waiters of one key by id. Ids only grow and a waiter joins once, so the Map's order is queue
  * order, also after a reload in id order. */
 export class KeyQueue extends Map<number, WaiterRow> {
@@ -21,13 +25,13 @@ export class KeyQueue extends Map<number, WaiterRow> {
   readonly #kinds = new Map<string, number>();
 
   /** Waiter ids by claimant, ascending. From feature level 3 on, they share one position. */
-  readonly #claimants = new Map<string, Set<number>>();
+  readonly #claimants = new Map<string, readonly number[]>();
 
   join(waiter: WaiterRow): void {
     const { id, claimant } = waiter;
     this.set(id, waiter);
     if (claimant !== undefined) {
-      this.#claimants.set(claimant, (this.#claimants.get(claimant) ?? new Set<number>()).add(id));
+      this.#claimants.set(claimant, this.#claimants.get(claimant)?.concat(id) ?? [id]);
     }
     this.#kinds.set(waiter.kind, (this.#kinds.get(waiter.kind) ?? 0) + 1);
   }
@@ -36,7 +40,8 @@ export class KeyQueue extends Map<number, WaiterRow> {
     const { id, claimant = '' } = waiter;
     this.delete(id);
     const same = this.#claimants.get(claimant);
-    if (same?.delete(id) === true && same.size === 0) this.#claimants.delete(claimant);
+    if (same?.length === 1) this.#claimants.delete(claimant);
+    else if (same !== undefined) this.#claimants.set(claimant, without(same, id));
     const left = this.#kinds.get(waiter.kind)! - 1;
     if (left === 0) this.#kinds.delete(waiter.kind);
     else this.#kinds.set(waiter.kind, left);
@@ -58,7 +63,7 @@ export class KeyQueue extends Map<number, WaiterRow> {
 
   /** The oldest lock waiter of a claimant with an id above `after`. */
   oldestOf(claimant: string, after = 0): WaiterRow | undefined {
-    for (const id of this.#claimants.get(claimant) ?? []) if (id > after) return this.get(id);
+    for (const id of this.#claimants.get(claimant) ?? NO_IDS) if (id > after) return this.get(id);
     return undefined;
   }
 
@@ -180,9 +185,9 @@ export class WaitQueues {
     this.byId.delete(waiter.id);
     this.liveBytes -= waiter.sizeBytes;
     this.entries -= waiter.keys.length;
-    const others = this.#byRequest.get(waiter.request)!.filter((other) => other !== waiter);
-    if (others.length === 0) this.#byRequest.delete(waiter.request);
-    else this.#byRequest.set(waiter.request, others);
+    const same = this.#byRequest.get(waiter.request)!;
+    if (same.length === 1) this.#byRequest.delete(waiter.request);
+    else this.#byRequest.set(waiter.request, without(same, waiter));
   }
 
   /** Replaces a waiter by one with the same id, kind, keys and claimant. */

@@ -54,6 +54,8 @@ export interface RunVerdict {
   readonly reason: VoidReason | undefined;
 }
 
+const ALL_NEW: RunVerdict = { skip: 0, reason: undefined };
+
 /**
  * The last applied sequence of each member's incarnation. It ensures that each command is applied
  * at most once, in its origin's order. It is updated once per run, not per command.
@@ -83,8 +85,9 @@ export class DuplicateTable {
       return { skip: 0, reason: 'gap' };
     }
     const skip = Math.min(row.lastSequence + 1 - first, count);
-    if (skip > 0) probe('run with duplicates');
     if (skip < count) row.lastSequence = first + count - 1;
+    if (skip === 0) return ALL_NEW;
+    probe('run with duplicates');
     return { skip, reason: undefined };
   }
 }

@@ -8,7 +8,7 @@ import type {
   Token,
   WallTimeMs,
 } from '@lockstep/model';
-import { countWork, invariant, SINCE, WORK } from '@lockstep/model';
+import { countWork, InvariantError, SINCE, WORK } from '@lockstep/model';
 import type {
   AnyKeyspace,
   BridgeHead,
@@ -72,7 +72,7 @@ export class StoreReader implements StateReader {
 
   index<I extends KeyspaceIndex>(definition: AnyKeyspace): I {
     const { index } = this.store.table(definition);
-    invariant(index !== undefined, () => `keyspace ${definition.name} has no index`);
+    if (index === undefined) throw new InvariantError(`keyspace ${definition.name} has no index`);
     return index as I;
   }
 
@@ -92,7 +92,7 @@ export class StoreReader implements StateReader {
     visit: (key: ByteString, record: LiveRecord<V>) => boolean | undefined,
   ): void {
     const { ordered } = this.store.table(keyspace).generation;
-    invariant(ordered !== undefined, () => `keyspace ${keyspace.name} is not ordered`);
+    if (ordered === undefined) throw new InvariantError(`keyspace ${keyspace.name} is not ordered`);
     ordered.scan(from, to, (key, slot) => visit(key, slot.record as LiveRecord<V>));
   }
 
@@ -287,7 +287,8 @@ export class StoreReader implements StateReader {
 
   #history(keyspace: AnyKeyspace): HistoryTable {
     const { history } = this.store.table(keyspace);
-    invariant(history !== undefined, () => `keyspace ${keyspace.name} keeps no history`);
+    if (history === undefined)
+      throw new InvariantError(`keyspace ${keyspace.name} keeps no history`);
     return history;
   }
 }

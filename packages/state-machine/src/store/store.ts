@@ -260,7 +260,7 @@ export class Store {
     }
     if (to !== 0) {
       const lease = this.leases.get(to);
-      invariant(lease !== undefined, () => `record attached to unknown lease ${to}`);
+      if (lease === undefined) throw new InvariantError(`record attached to unknown lease ${to}`);
       lease.attach(slot);
       slot.generation.attach(slot);
     }

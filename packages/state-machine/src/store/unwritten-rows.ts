@@ -9,10 +9,11 @@
 //   end of entry 7          noted: -        waiting: a, b
 //   entry 8: DEL a          noted: a        waiting: a, b    `write` here gives entry 7's state
 //   end of entry 8          noted: -        waiting: b       `a` was never stored, and is dropped
-import { BinaryWriter, type Index, noteProgress, WORK } from '@lockstep/model';
+import { BinaryReader, BinaryWriter, type Index, noteProgress, WORK } from '@lockstep/model';
 import type { CheckpointSink, LiveRecord, PostponedRows } from '../contract.ts';
 import { type RowWriter, type SystemRow, systemPrefix } from '../records/checkpoint-rows.ts';
 import { encodeRecord } from '../records/record.ts';
+import { ScratchList } from '../records/scratch-list.ts';
 import { Slot } from '../records/slot.ts';
 import { HashSum, hashText } from '../records/state-hash.ts';
 import { HASH_CHECK_ENTRIES, HashRing } from './hash-ring.ts';
@@ -23,25 +24,17 @@ const ROWS_MAX = 4096;
 const BYTES_MAX = 4 * 1024 * 1024;
 /** Estimated size of a system row beside its payload. */
 const ROW_BYTES = 64;
+const LENGTH_BYTES = 4;
 /** The number of table 0, with an empty key. */
 const META_KEY = '\0\0';
 
-class RowChange {
-  readonly row: Slot | SystemRow;
-  /** A slot's record, or where a system row's payload starts. Undefined deletes the row. */
-  value: LiveRecord | number | undefined;
-  /** Where a system row's payload ends. */
-  readonly end: number;
-  /** The checkpoint has an older version of the row. */
-  isStored = false;
-  /** The next of the noted changes. */
-  next: RowChange | undefined = undefined;
+type Row = Slot | SystemRow;
+/** A slot's record, or the offset of a system row's payload. Undefined deletes the row. */
+type RowValue = LiveRecord | number | undefined;
 
-  constructor(row: Slot | SystemRow, value: LiveRecord | number | undefined, end: number) {
-    this.row = row;
-    this.value = value;
-    this.end = end;
-  }
+function payloadAt(payloads: Uint8Array, offset: number): Uint8Array {
+  const reader = new BinaryReader(payloads, offset);
+  return reader.raw(reader.u32());
 }
 
 interface SummedState {
@@ -58,15 +51,14 @@ export class UnwrittenRows implements PostponedRows {
   readonly #sink: CheckpointSink;
   /** System rows change in place, so their payloads are encoded when they are noted. */
   readonly #payloads = new BinaryWriter(16_384);
-  #firstNoted: RowChange | undefined = undefined;
-  #lastNoted: RowChange | undefined = undefined;
-  #notedCount = 0;
-  /** In the order of their rows' first changes: a deleted key can come back as another row. */
-  #waiting: (RowChange | undefined)[] = [];
+  readonly #noted = new ScratchList<Row>();
+  readonly #notedValues = new ScratchList<RowValue>();
+  /** In the order of their first changes, because a deleted key can come back as another row. */
+  #waiting: (Row | undefined)[] = [];
+  #waitingValues: RowValue[] = [];
   /** The last whole entry, and its meta row's payload. The index is 0 once that is written. */
   #index: Index = 0;
-  #metaStart = 0;
-  #metaEnd = 0;
+  #metaOffset = 0;
 
   constructor(state: SummedState, writer: RowWriter, sink: CheckpointSink) {
     this.#state = state;
@@ -82,29 +74,32 @@ export class UnwrittenRows implements PostponedRows {
   }
 
   noteRecord(slot: Slot, record: LiveRecord | undefined, sizeBytes: number): void {
-    this.#note(new RowChange(slot, record, 0), sizeBytes);
+    this.#noted.push(slot);
+    this.#notedValues.push(record);
+    this.bytes += sizeBytes;
   }
 
   noteRow(row: SystemRow): void {
-    const payloads = this.#payloads;
-    const start = payloads.length;
     row.dirty = false;
-    if (!row.removed) row.encode(payloads);
-    const end = payloads.length;
-    this.#note(new RowChange(row, row.removed ? undefined : start, end), ROW_BYTES + end - start);
+    this.#noted.push(row);
+    this.#notedValues.push(row.removed ? undefined : this.#encode(row));
+    this.bytes += ROW_BYTES;
   }
 
-  #note(change: RowChange, sizeBytes: number): void {
-    if (this.#lastNoted === undefined) this.#firstNoted = change;
-    else this.#lastNoted.next = change;
-    this.#lastNoted = change;
-    this.#notedCount++;
-    this.bytes += sizeBytes;
+  /** Returns the offset of the payload, which starts with its length. */
+  #encode(row: SystemRow): number {
+    const payloads = this.#payloads;
+    const offset = payloads.length;
+    row.encode(payloads.u32(0));
+    const length = payloads.length - offset - LENGTH_BYTES;
+    payloads.setU32(offset, length);
+    this.bytes += length;
+    return offset;
   }
 
   /** Call it after each transaction. A large entry is written in parts, which bounds each stall. */
   endTransaction(): void {
-    if (this.#notedCount < ROWS_MAX && this.bytes < BYTES_MAX) return;
+    if (this.#noted.length < ROWS_MAX && this.bytes < BYTES_MAX) return;
     // This keeps the last entry's hash, which the sums are about to leave behind.
     this.write();
     this.#adoptNoted();
@@ -118,10 +113,8 @@ export class UnwrittenRows implements PostponedRows {
     meta.sumA = a;
     meta.sumB = b;
     this.#index = meta.appliedIndex;
-    this.#metaStart = this.#payloads.length;
-    meta.encode(this.#payloads);
-    this.#metaEnd = this.#payloads.length;
-    this.bytes += ROW_BYTES + this.#metaEnd - this.#metaStart;
+    this.#metaOffset = this.#encode(meta);
+    this.bytes += ROW_BYTES;
     const isLarge = this.#waiting.length >= ROWS_MAX || this.bytes >= BYTES_MAX;
     const isChecked = this.#index % HASH_CHECK_ENTRIES === 0;
     if (isLarge || isChecked || this.#sink.postpone === undefined) this.write();
@@ -131,38 +124,40 @@ export class UnwrittenRows implements PostponedRows {
   /** Moves the noted changes to the waiting ones. A waiting row is not part of the sums. */
   #adoptNoted(): void {
     const waiting = this.#waiting;
-    for (let change = this.#firstNoted; change !== undefined; change = this.#firstNoted) {
-      this.#firstNoted = change.next;
-      change.next = undefined;
-      const { row } = change;
-      const isWaiting = row.a === 'waiting';
+    for (let i = 0; i < this.#noted.length; i++) {
+      const row = this.#noted.at(i);
+      const isCleared = row instanceof Slot && row.generation.isCleared;
+      const value = isCleared ? undefined : this.#notedValues.at(i);
+      const isWaiting = row.a === 'waits-new' || row.a === 'waits-stored';
+      const isStored = row.a !== undefined && row.a !== 'waits-new';
       const position = isWaiting ? row.b : waiting.length;
-      change.isStored = isWaiting ? waiting[position]!.isStored : row.a !== undefined;
       this.#sumOf(row).remove(row);
-      if (row instanceof Slot && row.generation.isCleared) change.value = undefined;
-      if (change.value !== undefined || change.isStored) {
-        waiting[position] = change;
-        row.a = 'waiting';
+      if (value !== undefined || isStored) {
+        row.a = isStored ? 'waits-stored' : 'waits-new';
         row.b = position;
-      } else if (position === waiting.length - 1) waiting.pop();
-      else if (isWaiting) waiting[position] = undefined;
+        waiting[position] = row;
+        this.#waitingValues[position] = value;
+      } else if (isWaiting) {
+        waiting[position] = undefined;
+        this.#waitingValues[position] = undefined;
+      }
     }
-    this.#lastNoted = undefined;
-    this.#notedCount = 0;
+    this.#noted.clear();
+    this.#notedValues.clear();
   }
 
-  #sumOf(row: Slot | SystemRow): HashSum {
+  #sumOf(row: Row): HashSum {
     return row instanceof Slot ? row.generation.sum : this.#writer.systemSum;
   }
 
   write(): void {
     if (this.#index === 0) return;
     const { meta } = this.#state;
-    const payloads = this.#notedCount === 0 ? this.#payloads.view() : this.#payloads.peek();
+    const payloads = this.#noted.length === 0 ? this.#payloads.view() : this.#payloads.peek();
     const { a, b } = this.#writeWaiting(payloads);
     meta.sumA = (meta.sumA + a) | 0;
     meta.sumB = (meta.sumB + b) | 0;
-    const row = meta.seal(this.#writer, payloads.subarray(this.#metaStart, this.#metaEnd));
+    const row = meta.seal(this.#writer, payloadAt(payloads, this.#metaOffset));
     this.#sink.set('', META_KEY, row);
     this.hashes.add(this.#index, meta.stateHash());
     this.#index = 0;
@@ -171,22 +166,23 @@ export class UnwrittenRows implements PostponedRows {
   /** Returns the sum of the rows' hashes. */
   #writeWaiting(payloads: Uint8Array): HashSum {
     const added = new HashSum();
-    for (const change of this.#waiting) {
-      if (change !== undefined) this.#writeRow(change, payloads, added);
-    }
+    this.#waiting.forEach((row, position) => {
+      if (row !== undefined) this.#writeRow(row, this.#waitingValues[position], payloads, added);
+    });
     this.#waiting = [];
+    this.#waitingValues = [];
     this.bytes = 0;
     return added;
   }
 
-  #writeRow({ row, value, end }: RowChange, payloads: Uint8Array, added: HashSum): void {
+  #writeRow(row: Row, value: RowValue, payloads: Uint8Array, added: HashSum): void {
     const writer = this.#writer;
     const isSlot = row instanceof Slot;
     const key = isSlot ? row.key : row.checkpointKey();
     let bytes: Uint8Array | undefined;
     row.a = undefined;
     if (value !== undefined) {
-      if (typeof value === 'number') writer.begin().raw(payloads.subarray(value, end));
+      if (typeof value === 'number') writer.begin().raw(payloadAt(payloads, value));
       else encodeRecord(writer.begin(), (row as Slot).generation.table.definition.codec, value);
       bytes = writer.seal(row.table, key);
       this.#sumOf(row).put(row, writer.hasher);

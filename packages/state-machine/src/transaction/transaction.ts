@@ -35,6 +35,7 @@ import {
 } from '../contract.ts';
 import type { SystemRow } from '../records/checkpoint-rows.ts';
 import type { KeyspaceTable } from '../records/keyspace.ts';
+import { ScratchList } from '../records/scratch-list.ts';
 import type { LeaseRow } from '../store/lease-table.ts';
 import { OptionRow } from '../store/option-table.ts';
 import type { MachineRegistry } from '../store/registry.ts';
@@ -96,11 +97,10 @@ export class MachineTransaction extends StoreReader implements Transaction {
   #budget = 0;
   #spent = 0;
   #events: StateEvent[] | undefined = undefined;
-  #rows: SystemRow[] = [];
+  readonly #rows = new ScratchList<SystemRow>();
   #atCommit: (() => void)[] = [];
-  /** Record changes and undo functions, in order. Reused: a new array costs more than a put. */
-  readonly #steps: (RecordChange | (() => void) | undefined)[] = [];
-  #stepCount = 0;
+  /** Record changes and undo functions, in order. */
+  readonly #steps = new ScratchList<RecordChange | (() => void)>();
 
   constructor(store: Store, registry: MachineRegistry, parts: TransactionParts) {
     super(store);
@@ -200,13 +200,16 @@ export class MachineTransaction extends StoreReader implements Transaction {
   changed(change: RecordChange): void {
     noteProgress();
     this.tell(change);
-    this.#steps[this.#stepCount++] = change;
+    this.#steps.push(change);
   }
 
   tell(event: StateEvent): void {
-    // Most transactions have one event, and a literal allocates far less than `push` does.
-    if (this.#events === undefined) this.#events = [event];
-    else this.#events.push(event);
+    // A lock's transaction has up to three events, and the first `push` allocates room for 17.
+    const events = this.#events;
+    if (events === undefined) this.#events = [event];
+    else if (events.length === 1) this.#events = [events[0]!, event];
+    else if (events.length === 2) this.#events = [events[0]!, events[1]!, event];
+    else events.push(event);
   }
 
   /** Events so far; the caller owns the list once the transaction is committed. */
@@ -216,7 +219,7 @@ export class MachineTransaction extends StoreReader implements Transaction {
 
   /** The rows that it has changed so far. */
   get rows(): readonly SystemRow[] {
-    return this.#rows;
+    return this.#rows.copy();
   }
 
   followsLeaseEnd(event: number): boolean {
@@ -232,7 +235,7 @@ export class MachineTransaction extends StoreReader implements Transaction {
 
   /** Registers a function that reverts the write just made. */
   undoWith(step: () => void): void {
-    this.#steps[this.#stepCount++] = step;
+    this.#steps.push(step);
   }
 
   /** Registers work that runs only if the transaction commits. */
@@ -241,18 +244,17 @@ export class MachineTransaction extends StoreReader implements Transaction {
   }
 
   changes(): RecordChange[] {
-    const steps = this.#steps.slice(0, this.#stepCount);
-    return steps.filter((step) => step instanceof RecordChange);
+    return this.#steps.copy().filter((step) => step instanceof RecordChange);
   }
 
   /** Notes the changed rows, and writes history. Returns the last revision taken, 0 when none. */
   commit(): Revision {
     const { store } = this;
-    for (let i = 0; i < this.#stepCount; i++) {
-      const step = this.#steps[i]!;
+    for (let i = 0; i < this.#steps.length; i++) {
+      const step = this.#steps.at(i);
       if (typeof step !== 'function') commitChange(store, step);
     }
-    for (const row of this.#rows) store.unwritten.noteRow(row);
+    for (let i = 0; i < this.#rows.length; i++) store.unwritten.noteRow(this.#rows.at(i));
     for (const step of this.#atCommit) step();
     if (this.taken !== 0) {
       for (const kind of this.kinds) store.meta.sessionRevisions[kind] = this.taken;
@@ -265,13 +267,13 @@ export class MachineTransaction extends StoreReader implements Transaction {
   /** Puts the store back to what it was at `begin`. */
   undo(): void {
     probe('transaction over its budget undone');
-    for (let i = this.#stepCount - 1; i >= 0; i--) {
-      const step = this.#steps[i];
+    for (let i = this.#steps.length - 1; i >= 0; i--) {
+      const step = this.#steps.at(i);
       countWork(WORK.visit);
       if (step instanceof RecordChange) this.records.undo(step);
-      else step?.();
+      else step();
     }
-    for (const row of this.#rows) row.dirty = false;
+    for (const row of this.rows) row.dirty = false;
     this.store.meta.revision = this.#startRevision;
     this.taken = 0;
     this.#events = undefined;
@@ -280,13 +282,8 @@ export class MachineTransaction extends StoreReader implements Transaction {
   }
 
   #clear(): void {
-    // Stale steps would keep records in memory. Shrink the array too if it grew large.
-    if (this.#steps.length > 1024) this.#steps.length = 0;
-    for (let i = Math.min(this.#stepCount, this.#steps.length) - 1; i >= 0; i--) {
-      this.#steps[i] = undefined;
-    }
-    this.#stepCount = 0;
-    if (this.#rows.length > 0) this.#rows = [];
+    this.#steps.clear();
+    this.#rows.clear();
     if (this.#atCommit.length > 0) this.#atCommit = [];
     if (this.kinds.length > 0) this.kinds.length = 0;
   }

@@ -2,6 +2,7 @@ import {
   type ByteString,
   type ClusterTimeMs,
   distinctNames,
+  InvariantError,
   invariant,
   NameMap,
   probe,
@@ -13,11 +14,19 @@ import { WaiterRow } from '../records/wait-queue.ts';
 import type { WaiterPart } from '../transaction/parts.ts';
 import type { MachineTransaction } from '../transaction/transaction.ts';
 
-type TouchedKeys = Map<KeyspaceTable, NameMap<true>>;
+/** Each key is its own item. Most transactions change one key of one table. */
+type TouchedKeys = readonly { readonly table: KeyspaceTable; readonly keys: NameMap<ByteString> }[];
+
+const NO_KEYS: TouchedKeys = [];
+
+function keysIn(touched: TouchedKeys, wanted: KeyspaceTable): NameMap<ByteString> | undefined {
+  for (const { table, keys } of touched) if (table === wanted) return keys;
+  return undefined;
+}
 
 export class WaiterWrites implements WaiterPart {
   readonly #tx: MachineTransaction;
-  #touched: TouchedKeys = new Map();
+  #touched: TouchedKeys = NO_KEYS;
 
   constructor(tx: MachineTransaction) {
     this.#tx = tx;
@@ -141,13 +150,14 @@ export class WaiterWrites implements WaiterPart {
   /** Schedules a changed key's queue to be served at the end of the transaction. */
   touch(table: KeyspaceTable, key: ByteString): void {
     if (!table.queues.has(key)) return;
-    const keys = this.#touched.get(table);
-    if (keys === undefined) this.#touched.set(table, new NameMap<true>().set(key, true));
-    else keys.set(key, true);
+    const keys = keysIn(this.#touched, table)?.set(key, key);
+    if (keys !== undefined) return;
+    const added = { table, keys: new NameMap<ByteString>().set(key, key) };
+    this.#touched = this.#touched.concat(added);
   }
 
   forget(): void {
-    this.#touched.clear();
+    this.#touched = NO_KEYS;
   }
 
   /**
@@ -155,9 +165,9 @@ export class WaiterWrites implements WaiterPart {
    * because serving one waiter may write what another waits for.
    */
   serve(): void {
-    while (this.#touched.size > 0) {
+    while (this.#touched.length > 0) {
       const touched = this.#touched;
-      this.#touched = new Map();
+      this.#touched = NO_KEYS;
       for (const waiter of this.#candidates(touched)) this.#offer(waiter, touched);
     }
   }
@@ -169,20 +179,20 @@ export class WaiterWrites implements WaiterPart {
    */
   #candidates(touched: TouchedKeys): WaiterRow[] {
     const { registry } = this.#tx;
-    const found = new Set<WaiterRow>();
-    for (const [table, keys] of touched) {
-      for (const key of keys.keys()) {
+    let found: WaiterRow[] | undefined;
+    for (const { table, keys } of touched) {
+      for (const key of keys.values()) {
         const queue = table.queues.get(key);
         if (queue === undefined) continue;
         const { onlyKind } = queue;
-        if (onlyKind !== undefined && registry.waiterKind(onlyKind).strict === true) {
-          found.add(queue.head!);
-        } else {
-          for (const waiter of queue.values()) found.add(waiter);
-        }
+        const isStrict = onlyKind !== undefined && registry.waiterKind(onlyKind).strict === true;
+        const waiters = isStrict ? [queue.head!] : [...queue.values()];
+        if (found === undefined) found = waiters;
+        else for (const waiter of waiters) found.push(waiter);
       }
     }
-    return [...found].sort((x, y) => x.id - y.id);
+    if (found === undefined || found.length === 1) return found ?? [];
+    return [...new Set(found)].sort((x, y) => x.id - y.id);
   }
 
   #offer(waiter: WaiterRow, touched: TouchedKeys): void {
@@ -190,14 +200,14 @@ export class WaiterWrites implements WaiterPart {
     if (waiter.removed) return;
     const kind = tx.registry.waiterKind(waiter.kind);
     if (kind.strict === true && !isAhead(waiter, touched)) return;
-    const changed = touched.get(waiter.space)!;
+    const changed = keysIn(touched, waiter.space)!;
     // The owner's other requests are served with it, wherever they are in the queue.
     let next: WaiterRow | undefined = waiter;
     while (next !== undefined && this.#ask(next, changed)) next = this.#repeatOf(waiter, 0);
   }
 
   /** False when the waiter stays queued. */
-  #ask(waiter: WaiterRow, changed: NameMap<true>): boolean {
+  #ask(waiter: WaiterRow, changed: NameMap<ByteString>): boolean {
     const tx = this.#tx;
     const kind = tx.registry.waiterKind(waiter.kind);
     if (kind.strict === true && tx.unreachable?.includes(waiter.origin)) {
@@ -207,7 +217,7 @@ export class WaiterWrites implements WaiterPart {
     }
     const result = kind.serve(tx, waiter, changed);
     if (result === undefined) return false;
-    invariant(!waiter.removed, () => `waiter ${waiter.id} removed itself`);
+    if (waiter.removed) throw new InvariantError(`waiter ${waiter.id} removed itself`);
     const cancelled = result === WAITER_CANCELLED;
     this.remove(waiter, cancelled ? 'cancelled' : 'served', cancelled ? undefined : result);
     return true;
@@ -216,7 +226,7 @@ export class WaiterWrites implements WaiterPart {
 
 /** Whether the waiter is the first of its kind in the queue of one of its touched keys. */
 function isAhead(waiter: WaiterRow, touched: TouchedKeys): boolean {
-  const keys = touched.get(waiter.space);
+  const keys = keysIn(touched, waiter.space);
   for (const key of waiter.keys) {
     if (keys?.has(key) !== true) continue;
     for (const other of waiter.space.queues.get(key)!.values()) {

@@ -198,7 +198,7 @@ export const LATE_REQUESTS: readonly Mutant[] = [
     edits: [
       {
         file: `${ETCD}/procedures/delete-range.ts`,
-        find: 'if (record === undefined) confirmKey(tx, ETCD, range.from);',
+        find: 'if (record === undefined) confirmKey(tx, ETCD, key);',
         replace: '',
       },
     ],

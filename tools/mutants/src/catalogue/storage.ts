@@ -109,8 +109,8 @@ export const STORAGE: readonly Mutant[] = [
     edits: [
       {
         file: 'packages/state-machine/src/store/unwritten-rows.ts',
-        find: 'waiting[position]!.isStored : row.a !== undefined;',
-        replace: 'waiting[position]!.isStored : false;',
+        find: "isStored = row.a !== undefined && row.a !== 'waits-new';",
+        replace: 'isStored = false;',
       },
     ],
   },
