@@ -1,4 +1,4 @@
-import type { Clock, Scheduler } from '@lockstep/model';
+import { type Clock, Queue, type Scheduler } from '@lockstep/model';
 
 /** Posted work waits at most this long for connections. */
 const ACCEPT_MS_MAX = 10;
@@ -14,6 +14,7 @@ const ACCEPT_MS_MAX = 10;
 export class AcceptFirst implements Scheduler {
   readonly #clock: Pick<Clock, 'monotonicMs'>;
   readonly #scheduler: Scheduler;
+  readonly #posted = new Queue<() => void>();
   readonly #held: (() => void)[] = [];
   #hasAccepted = false;
   #isHolding = false;
@@ -30,8 +31,15 @@ export class AcceptFirst implements Scheduler {
   }
 
   post(callback: () => void): void {
-    this.#scheduler.post(() => (this.#isHolding ? this.#held.push(callback) : callback()));
+    this.#posted.push(callback);
+    this.#scheduler.post(this.#runOldest);
   }
+
+  readonly #runOldest = (): void => {
+    const callback = this.#posted.shift()!;
+    if (this.#isHolding) this.#held.push(callback);
+    else callback();
+  };
 
   /** Call it for each accepted connection. */
   readonly accepted = (): void => {

@@ -1,5 +1,5 @@
 import type { Socket } from 'node:net';
-import { NODE_READ_HOOKS, replaceReadHooks } from './node-internals.ts';
+import { hasReadHooks, NODE_READ_HOOKS, replaceReadHooks } from './node-internals.ts';
 
 /** After a chunk of this size, more input is likely to wait. A full TLS record is larger. */
 const LARGE_CHUNK_BYTES = 8 * 1024;
@@ -13,6 +13,7 @@ const passesThrough = (socket: Socket): boolean =>
  * large chunk leaves the rest in the kernel. After a small one it reads on, to notice a disconnect.
  */
 export function pauseFirmly(socket: Socket): void {
+  if (!hasReadHooks()) return;
   const { push, read } = NODE_READ_HOOKS;
   let isStopped = false;
   /** The size of the read that waits for the resume. */

@@ -61,9 +61,10 @@ export function listen(
   onSocket: (socket: Socket) => void,
   done: (error: LockstepError | undefined, listener?: Listener) => void,
 ): void {
-  const canPauseFirmly = hasReadHooks();
+  // Warn now, and not at the first connection.
+  hasReadHooks();
   const server = createSocketServer(options, (socket) => {
-    if (canPauseFirmly) pauseFirmly(socket);
+    pauseFirmly(socket);
     admit(socket, options.flag, (refusal) => {
       if (refusal === undefined) onSocket(socket);
       else if (options.onRefused) options.onRefused(socket, refusal);

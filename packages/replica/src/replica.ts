@@ -226,13 +226,13 @@ class Member implements MemberReplica {
   }
 
   get joined(): boolean {
-    const { machine, reader } = this.#parts;
-    // A hello on record was applied here, so everything that was committed before it was too.
-    this.#joined ||=
-      reader.hasServed ||
-      (this.#serving &&
-        machine.members().some((one) => one.id === this.member && one.incarnation > 0));
+    this.#joined ||= this.#parts.reader.hasServed || (this.#serving && this.#hasHelloOnRecord());
     return this.#joined;
+  }
+
+  /** It was applied here, so everything that was committed before it was too. */
+  #hasHelloOnRecord(): boolean {
+    return this.state.members().some((one) => one.id === this.member && one.incarnation > 0);
   }
 
   submit(command: Uint8Array, waiter?: CommandWaiter, deferred = false): Sequence {

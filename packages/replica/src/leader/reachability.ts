@@ -51,6 +51,10 @@ export class Reachability {
    */
   awaitsAnswer(nowMs: number): boolean {
     if (this.#listenedMs !== undefined) return false;
+    return this.#lacksFirstAnswer(nowMs);
+  }
+
+  #lacksFirstAnswer(nowMs: number): boolean {
     const { machine, settings } = this.#host;
     // Freezes in a row must not prolong the wait for ever.
     if (nowMs - this.#electedMs > settings.electionMs) return false;
