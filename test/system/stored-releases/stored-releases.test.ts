@@ -40,8 +40,7 @@ async function grow(cluster: Cluster, count: number): Promise<void> {
   await etcd.call(CLUSTER.memberUpdate, { ID, peerURLs: [`http://127.0.0.1:${ports.peer}`] });
   while (cluster.members.length < count) {
     const member = await cluster.newcomer();
-    const peer = `--peer=127.0.0.1:${member.ports.peer}`;
-    await lockstep('member', 'add', member.name, peer, `--admin=127.0.0.1:${ports.admin}`);
+    await etcd.call(CLUSTER.memberAdd, { peerURLs: [`http://127.0.0.1:${member.ports.peer}`] });
     cluster.admit(member);
     member.start();
     await cluster.allHealthy();
