@@ -134,3 +134,12 @@ export function rangesText(numbers: readonly number[]): string {
   const lasts = numbers.filter((one, at) => one + 1 !== numbers[at + 1]);
   return firsts.map((one, at) => (one === lasts[at] ? one : `${one}-${lasts[at]}`)).join(', ');
 }
+
+const UNITS_MS = Object.entries({ d: 86_400_000, h: 3_600_000, min: 60_000, s: 1000 });
+
+/** A job's schedule for people: `every 7200000 ms` is `every 2 h`. A cron line stays as it is. */
+export function scheduleText(schedule: string): string {
+  const ms = Number(/^every (\d+) ms$/.exec(schedule)?.[1]);
+  const unit = UNITS_MS.find(([, size]) => ms % size === 0);
+  return unit === undefined ? schedule : `every ${ms / unit[1]} ${unit[0]}`;
+}

@@ -194,6 +194,23 @@ describe.runIf(testsWith('chromium')).each(SITES)(
       await expectText(row('brief'), /expired.*granted/s);
     });
 
+    it('lists an overdue job, and the partitions that nobody holds', async () => {
+      const etcd = new Etcd(member.ports.etcd);
+      const keys = {
+        'report.job/record': '{"schedule":"every 1000 ms","after":0,"next":1000}',
+        'orders.group/plan': '{"partitions":3,"shares":{"gone":[0,1,2]}}',
+      };
+      onTestFinished(async () => {
+        for (const key of Object.keys(keys)) await etcd.delete(key);
+        etcd.close();
+      });
+      for (const [key, value] of Object.entries(keys)) await etcd.put(key, value);
+      await page.getByRole('link', { name: 'Jobs', exact: true }).click();
+      await expectText(row('report'), /every 1 s.*overdue/s);
+      await visit('jobs?show=groups');
+      await expectText(row('orders'), /no holder.*3 of 3.*0-2/s);
+    });
+
     it('names the host of a holder at another member, and does not warn of its lease', async () => {
       const other = cluster.members.find((one) => one !== member)!;
       const elsewhere = new Contenders(other);

@@ -1,5 +1,5 @@
 import type { GroupView, InstanceView, JobView } from '@lockstep/admin/api';
-import { rangesText } from '@lockstep/model/names';
+import { rangesText, scheduleText } from '@lockstep/model/names';
 import type { VNode } from 'preact';
 import { formatCount, formatDayAndTime } from '../../text/format.ts';
 import { Badge, type Tone } from '../../widgets/badge.tsx';
@@ -48,7 +48,11 @@ function Outcome({ job: { last } }: JobRow): VNode | null {
 
 export const JOB_COLUMNS: readonly Column<JobRow>[] = [
   { name: 'name', title: 'Job', cell: ({ job }) => <ClippedText value={job.name} /> },
-  { name: 'schedule', title: 'Schedule', cell: ({ job }) => <ClippedText value={job.schedule} /> },
+  {
+    name: 'schedule',
+    title: 'Schedule',
+    cell: ({ job }) => <ClippedText value={scheduleText(job.schedule)} />,
+  },
   {
     name: 'state',
     title: 'State',

@@ -1,5 +1,5 @@
 import type { GroupView, JobView, WorkList } from '@lockstep/admin/api';
-import { rangesText } from '@lockstep/model/names';
+import { rangesText, scheduleText } from '@lockstep/model/names';
 import { askAny, pathWith } from '../../client/admin-client.ts';
 import { printJson } from '../../client/output.ts';
 import { type Cell, cut, printTable, red, yellow } from '../../client/table.ts';
@@ -28,7 +28,7 @@ function jobRow({ name, schedule, state, last, holder, next }: JobView): Cell[] 
   const outcome = last?.outcome ?? '-';
   return [
     name,
-    schedule,
+    scheduleText(schedule),
     state === 'waiting' || state === 'running' ? state : yellow(state),
     last ? utc(last.due) : '-',
     last && outcome !== 'succeeded' ? red(`${outcome} on ${last.owner}`) : outcome,
