@@ -163,6 +163,10 @@ describe('a file that is not in UTF-8, and has no byte order mark', () => {
   });
 });
 
+it('reads a line of zoo.cfg that a web page has indented', () => {
+  expect(zooCfg('clientPort=1\n\u00a0 dataDir=d\n').settings['data-dir']).toBe('d/lockstep');
+});
+
 it('names the line of a \\u in zoo.cfg that Java refuses', () => {
   const text = '# C:\\users\na=C:\\\\users\ndataDir=C:\\users\\zk\n';
   expect(() => zooCfg(text)).toThrow(/zoo\.cfg:3.*write a backslash as/);

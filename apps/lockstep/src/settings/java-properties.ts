@@ -12,14 +12,16 @@ const INLINE_COMMENT = /\s(#|!|\/\/)/;
 const NO_INLINE_COMMENTS = 'a comment needs a line of its own';
 
 /** An odd number of backslashes, then a `u` without four hex digits, outside a comment. */
-const BAD_ESCAPE = /^(?!\s*[#!]).*(?<!\\)(\\\\)*\\u(?![\da-fA-F]{4})/;
+const BAD_ESCAPE = /^(?![#!]).*(?<!\\)(\\\\)*\\u(?![\da-fA-F]{4})/;
 
 function parse(path: string, text: string): PropertyNode[] {
+  // Text pasted from a web page may have no-break spaces, which Java reads as part of a key.
+  const lines = text.split('\n').map((line) => line.trimStart());
   try {
-    return new Properties(text).getProperties();
+    return new Properties(lines.join('\n')).getProperties();
   } catch {
     // The library's message has no line, and may show a part of a password.
-    const line = text.split('\n').findIndex((one) => BAD_ESCAPE.test(one)) + 1;
+    const line = lines.findIndex((one) => BAD_ESCAPE.test(one)) + 1;
     const why = 'as in Java, \\u needs four hex digits; write a backslash as \\\\';
     throw new LockstepError('INVALID_OPTION', `${path}:${line}`, 'the line', why);
   }
@@ -39,7 +41,6 @@ export class JavaProperties {
     this.path = path;
     const plain = new Set<string>();
     for (const { key: typed, value, startingLineNumber: line } of parse(path, text)) {
-      // Text pasted from a web page may have no-break spaces.
       const key = typed.trim();
       if (isUndecoded(key + value)) {
         throw new LockstepError('INVALID_OPTION', `${path}:${line}`, 'the line', NOT_UTF8);
