@@ -144,7 +144,8 @@ func (j *scheduledJob) act(t turn) error {
 	}
 	run := Run{time.UnixMilli(step.due).UTC(), record.Run.Attempt}
 	failure := guarded(func() error { return j.work(t.ctx, t.Hold, run) })
-	if t.Err() != nil || failure != nil && t.isStopping() {
+	// Work that has released its own hold has not lost it.
+	if isLost := t.Err() != nil && t.loss() != ""; isLost || failure != nil && t.isStopping() {
 		return nil // An interruption is no failure.
 	} else if failure != nil {
 		j.warn("The job has failed", "due", run.Due, "attempt", run.Attempt, "error", failure)

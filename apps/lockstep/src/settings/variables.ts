@@ -3,7 +3,7 @@ import { OPTIONS, variableOf } from './options.ts';
 import { nearest, suggestion } from './suggestion.ts';
 
 const PREFIX = 'LOCKSTEP_';
-/** Variables that are read, or that `lockstep lock` gives to its command. */
+/** Variables that are read, or that `lockstep lock` or `schedule` gives to its command. */
 const KNOWN = [
   ...OPTIONS.map(({ name }) => variableOf(name)),
   ...[
@@ -26,6 +26,8 @@ const KNOWN = [
     'TOKEN',
     'LOCK',
     'OWNER',
+    'DUE',
+    'ATTEMPT',
     'WORKER',
   ].map((name) => PREFIX + name),
 ];

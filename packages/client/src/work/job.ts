@@ -104,7 +104,12 @@ export class ScheduledJob {
       this.#host.warn(`failed in ${count}`, error);
       return true;
     }
-    hold.assertHeld();
+    try {
+      hold.assertHeld();
+    } catch (error) {
+      // Work that has released its own hold was not interrupted.
+      if ((error as LockLostError).reason !== 'released') throw error;
+    }
     return false;
   }
 

@@ -75,7 +75,8 @@ class Job:
     async def _attempt(self, hold: BaseHold, run: Run) -> bool:
         """Returns whether the work failed. Raises if it was interrupted, which is no failure."""
         tenure = hold._tenure
-        if tenure.check():
+        # Work that returned at once on this signal would be recorded as done.
+        if tenure.is_stopping():
             raise Stopped
         try:
             await self._host.work(hold, run)

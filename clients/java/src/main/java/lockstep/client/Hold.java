@@ -188,6 +188,11 @@ public final class Hold implements AutoCloseable {
     return hasReached(State.LOST);
   }
 
+  /** A hold that its own work has released is not lost. */
+  boolean isLost() {
+    return hasEnded() && loss() != null;
+  }
+
   void askToStop(Reason reason) {
     synchronized (monitor) {
       if (states.askToStop(reason, now())) threads.after(0, this::tick);

@@ -61,7 +61,7 @@ final class ScheduledJob {
       work.run(hold, run);
       return null;
     });
-    if (turn.hold().hasEnded() || failure != null && turn.isStopping()) return; // An interruption is no failure.
+    if (turn.hold().isLost() || failure != null && turn.isStopping()) return; // An interruption is no failure.
     if (failure != null) recipe.warn("failed in attempt " + run.attempt() + " for " + run.due(), failure);
     // The work was done under the hold. That stays true if an outage now ends the hold.
     write(recipe.stop, record.returned(failure != null, currentTimeMillis()));
