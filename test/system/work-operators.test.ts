@@ -60,6 +60,8 @@ it('shows jobs and groups, and reports those that nobody serves', async () => {
   await Promise.all(['a/done', 'a/broken', 'a/busy', 'a/left'].map((name) => plant(name)));
   await plant('a/ahead', { after: Date.now() + DAY });
   for (const key of ['a/x.job/record', 'a/x.group/plan']) await client.put(key, 'null');
+  // These few bytes must not cost each member a list of 65,536 partitions.
+  await client.put('a/y.group/plan', '{"partitions":65536,"shares":{}}');
   for (let at = 0; at < 5; at++) {
     await client.withLock('filler', (hold) =>
       hold.commit(Array.from({ length: 100 }, (_, one) => ({ put: `a/c${at}-${one}`, value: '' }))),
@@ -92,7 +94,9 @@ it('shows jobs and groups, and reports those that nobody serves', async () => {
 
   const [jobs, groups] = await Promise.all([output(['jobs']), output(['groups'])]);
   const utc = (at: number) => new Date(at).toISOString().replace('.000', '');
-  expect(jobs).toMatch(new RegExp(`a/done .* waiting +${utc(DUE)} +succeeded +- +${utc(next)}`));
+  expect(jobs).toMatch(
+    new RegExp(`a/done +every 366 d +waiting +${utc(DUE)} +succeeded +- +${utc(next)}`),
+  );
   expect(jobs).toMatch(/a\/busy .* running .* web-1/);
   expect(groups).toMatch(/a\/orders +web-1 +\S+\[2J +4 of 4 +0-3\n/);
   expect(groups).not.toContain('\x1b');
@@ -139,6 +143,17 @@ it('confines a tenant to its own jobs and groups', async () => {
   });
   await tenant.close();
   await Promise.all(calls);
+});
+
+it('records a run whose work has released its own hold', async () => {
+  await plant('d/released');
+  const service = await open();
+  const call = service.schedule('d/released', YEAR, (hold) => hold.release());
+  await expect
+    .poll(() => listed('d/'))
+    .toMatchObject({ jobs: [{ last: { outcome: 'succeeded', attempt: 1 } }] });
+  await service.close();
+  await call;
 });
 
 it("leaves a job's record out of a rollback", async () => {

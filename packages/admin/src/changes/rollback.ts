@@ -30,8 +30,8 @@ import type { ChangeQuestion, Place, Scope, SearchChanges } from './question.ts'
 import { undoneSpans } from './search.ts';
 import { shownSides } from './shown.ts';
 
-/** With more, the rollback itself could be too large to record. */
 const WORK_DOUBT = 'it belongs to a job or a group, whose work could then run twice';
+/** With more, the rollback itself could be too large to record. */
 const KEYS_MAX = 5000;
 /** What a changed key counts besides its name and value. */
 const KEY_COST = 200;

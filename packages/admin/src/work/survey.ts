@@ -89,11 +89,11 @@ function* groupAt(scope: Scope, name: ByteString): Sliced<GroupView | undefined>
   const plan = content && planOf(content.value);
   if (plan === undefined) return undefined;
   const [ofInstances, ofPartitions] = [`${name}.group/instances/`, `${name}.partition/`];
-  const instances: InstanceView[] = [];
+  const instances = new Map<ByteString, InstanceView>();
   for (const key of yield* keysUnder(scope, ofInstances)) {
     const [id, stored] = [segmentAfter(ofInstances, key), read(scope, key)];
-    const instance = stored && instanceOf(stored.value);
-    if (instance) instances.push({ id: keyText(id), ...instance, partitions: plan.shareOf(id) });
+    const instance = stored && !instances.has(id) && instanceOf(stored.value);
+    if (instance) instances.set(id, { id: keyText(id), ...instance, partitions: plan.shareOf(id) });
     yield;
   }
   const isHeld = new Uint8Array(plan.partitions);
@@ -102,7 +102,8 @@ function* groupAt(scope: Scope, name: ByteString): Sliced<GroupView | undefined>
     return false;
   });
   const unheld = [...isHeld.keys()].filter((partition) => isHeld[partition] === 0);
-  return { name: keyText(name), partitions: plan.partitions, instances, unheld };
+  const { partitions } = plan;
+  return { name: keyText(name), partitions, instances: [...instances.values()], unheld };
 }
 
 export function* surveyWork(scope: Scope): Sliced<WorkList> {

@@ -55,9 +55,11 @@ export interface Plan {
   shareOf(id: string): number[];
 }
 
+/** A plan lists every partition. So the survey's cost follows the bytes that a quota limits. */
 export function planOf(bytes: Uint8Array): Plan | undefined {
   const { partitions, shares } = parse(bytes);
-  if (!isCount(partitions, PARTITIONS_MAX) || shares === undefined) return undefined;
+  if (!isCount(partitions, PARTITIONS_MAX) || typeof shares !== 'object') return undefined;
+  if (Object.values(fieldsOf(shares)).flat().length !== partitions) return undefined;
   const shareOf = (id: string): number[] =>
     [fieldsOf(shares)[id]].flat().filter((one) => isCount(one, partitions - 1));
   return { partitions, shareOf };
