@@ -109,7 +109,7 @@ describe('a tenant at the admin port', () => {
       expect(text, path).not.toMatch(/\bother\b[/:"]/);
     }
     const reads =
-      'bridges changes clients cluster history key key/history keys leases lock locks protocols rollback stream tenants watch';
+      'bridges changes clients cluster history key key/history keys leases lock locks protocols rollback stream tenants watch work';
     const paths = [
       ...reads.split(' ').map((name) => `/api/${name}`),
       '/livez',

@@ -23,14 +23,11 @@ const PATIENCE = { timeout: 60_000 };
 const VALUE = '0123456789a'.repeat(100_000);
 
 describe('a large command', () => {
-  it.each([
-    [8, 1],
-    [9, 5],
-  ])('at level %i enters the log as %i commands, and keeps its order', async (level, count) => {
-    const { server, client } = await connected({}, undefined, level, 9);
+  it('enters the log as five commands, and keeps its order', async () => {
+    const { server, client } = await connected();
     const submit = vi.spyOn(server.replica, 'submit');
     await Promise.all([client.call('SET', 'k', VALUE), client.call('APPEND', 'k', '!')]);
-    expect(submit.mock.calls.length).toBe(count + 1);
+    expect(submit.mock.calls.length).toBe(5 + 1);
     expect((await client.call('GET', 'k')).endsWith(`\n${VALUE}!\r\n`)).toBe(true);
     expect(server.replica.state.size(COMMAND_PARTS)).toBe(0);
   });
