@@ -1,4 +1,4 @@
-import { expect, it } from 'vitest';
+import { describe, expect, it } from 'vitest';
 import { isLong } from '../../../test/support/rounds.ts';
 import { Member, times } from '../src/sharing/member.ts';
 import { brokenPromises, inTurn, isServed, SINGLE, write } from '../src/sharing/promises.ts';
@@ -39,4 +39,68 @@ it("keeps up a lone client's pipeline when commits take far longer than the fast
   const beforeMs = lone.workMs();
   member.runFor(1000);
   expect(lone.workMs() - beforeMs).toBeGreaterThan(700);
+});
+
+describe('a lock request waits under 250 ms', () => {
+  const LOCK = write('lock', 0.02);
+  const locking = (member, connections = 1) =>
+    member.start({ ...SINGLE, connections, pauseMs: 10, request: () => LOCK });
+
+  it("among 30 others, when a pool's cheap script turns costly", () => {
+    const member = new Member(2);
+    times(20, () => isServed(member, write('#drain', 0.02), 100));
+    const quiet = locking(member, 30);
+    member.runFor(100);
+    member.start({ ...SINGLE, connections: 500, request: () => write('#drain', 10) });
+    member.runFor(2000);
+    expect(quiet.worstMs()).toBeLessThan(250);
+  });
+
+  it("as a quiet connection's first script, beside a pool whose scripts are always new", () => {
+    const member = new Member(2);
+    const quiet = member.connect(SINGLE.host);
+    times(20, () => quiet.send(LOCK, () => {}));
+    member.runFor(100);
+    let scripts = 0;
+    member.start({ ...SINGLE, connections: 1000, request: () => write(`#${scripts++}`, 1) });
+    member.runFor(200);
+    let isDone = false;
+    quiet.send(write('#acquire', 0.06), () => {
+      isDone = true;
+    });
+    member.runFor(250, () => isDone);
+    expect(isDone).toBe(true);
+  });
+
+  it('beside a pool that sends the same command with large values', () => {
+    const member = new Member(2);
+    member.start({ ...SINGLE, connections: 300, request: () => write('set', 2.5, 500_000) });
+    member.runFor(500);
+    expect(isServed(member, write('set', 0.02, 40), 250)).toBe(true);
+  });
+
+  it('after a request that only seemed cheap, while another member is behind', () => {
+    const member = new Member(2);
+    const report = write('report', 2);
+    for (const request of [LOCK, report, write('#drain', 0.02)]) isServed(member, request, 100);
+    member.commitMs = 20;
+    member.slowDown();
+    member.start({ ...SINGLE, connections: 100, request: () => report });
+    member.runFor(100);
+    expect(isServed(member, write('#drain', 90), 10_000)).toBe(true);
+    expect(isServed(member, LOCK, 250)).toBe(true);
+  });
+
+  it('beside a pipeline whose commands take most of their time outside apply', () => {
+    const member = new Member(2);
+    const pipeline = member.connect(SINGLE.host);
+    const outside = (): void => {
+      member.nowMs += 8;
+    };
+    times(1000, () => pipeline.send(write('#job', 1), outside));
+    member.runFor(1500);
+    const quiet = locking(member);
+    member.runFor(2000);
+    expect(quiet.worstMs()).toBeLessThan(250);
+  });
 });
