@@ -47,6 +47,7 @@ describe('the feature level', () => {
     expect(refusal(4, 4)).toMatch(/supports feature level 4.*one release at a time, or stop all/);
     expect(refusal(4, FLOOR, { held: 4 })).toMatch(/holds feature level 4.*finalize.*or stop all/);
     expect(refusal(FLOOR, FLOOR, { held: 4 })).toBe(undefined);
+    expect(refusal(1, FLOOR, { held: 4 })).toMatch(/restart member 3 without --max-feature-level/);
     expect(refusal(FLOOR, 99, { oldest: 98 })).toBe(
       `member 3 needs feature level 98, the cluster is at ${FLOOR}: upgrade the others first`,
     );

@@ -87,7 +87,8 @@ export function levelRefusal(
     return `${name} supports feature level ${newest}, ${needed}: ${stepwise}, ${STOP_ALL}`;
   }
   if (Math.max(held, featureLevel) < FEATURE_LEVEL_FLOOR) {
-    const finish = 'finalize the last upgrade and remove --max-feature-level';
+    // A peer names its hold until it restarts, and an empty member cannot see that it is over.
+    const finish = `finalize the last upgrade and restart ${name} without --max-feature-level`;
     return `${name} holds feature level ${held}, ${needed}: ${finish}, ${STOP_ALL}`;
   }
   if (oldest <= Math.max(featureLevel, FEATURE_LEVEL_FLOOR)) return undefined;
