@@ -107,8 +107,9 @@ test('the leader counts sessions that move', () => {
 
 test('last_snapshot tells what the checkpoint holds durably', () => {
   const { zxid } = write();
-  expect(command('lsnp')).toMatchObject({ zxid: 'ffffffffffffffff', timestamp: -1 });
-  world.time.until('the checkpoint is synced', () => command('lsnp').timestamp !== -1);
+  // The rise to the cluster's feature level has forced a checkpoint.
+  expect(command('lsnp')).toMatchObject({ zxid: '0' });
+  world.time.until('the checkpoint is synced', () => command('lsnp').zxid !== '0');
   const timestamp = Math.floor(world.time.wallMs() / 1000);
   write();
   expect(command('last_snapshot')).toMatchObject({ zxid: zxid.toString(16), timestamp });
