@@ -86,6 +86,30 @@ describe('the checkpoint writer', () => {
     expect(writtenAt).toEqual(expected);
   });
 
+  it.each([
+    { valueBytes: 100, batches: 0 },
+    { valueBytes: 2000, batches: 1 },
+  ])(
+    'lets renewals wait only below the backlog limit: $valueBytes bytes',
+    ({ valueBytes, batches }) => {
+      const { store, writes } = slowStore();
+      const clock = new VirtualTime();
+      const limits = { flushMs: 100, flushBytes: 1 << 20, syncMs: 10_000, syncBytes: 1 << 20 };
+      const renewals = { renewalsMs: 60_000, backlogBytesMax: 1000 };
+      const writer = new CheckpointWriter(store, {
+        clock,
+        ...limits,
+        ...renewals,
+        written() {},
+        failed() {},
+      });
+      writer.set('', 'lease', new Uint8Array(valueBytes));
+      writer.entryDone({ index: 1, term: 1, configuration }, true);
+      clock.advance(1000);
+      expect(writes.length, 'batches').toBe(batches);
+    },
+  );
+
   it('lets a drain end when the member stops in the middle of a write', () => {
     const { store } = slowStore();
     const said: string[] = [];

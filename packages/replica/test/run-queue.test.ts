@@ -124,6 +124,22 @@ it.each([
   }
 });
 
+// The release arrives at a frozen member after 2000, and its grant reaches the log at 3000.
+it.each([
+  [2000, 2],
+  [5000, 0],
+])('a new leader compares a grant with a release that was read at %i', (latestMs, count) => {
+  const { changes, state, queue } = setUp(() => 9000);
+  const payload = { keyspace: { id: 1 }, key: 'k', names: ['me'], areHolds: true, isNew: true };
+  const events = [{ kind: 'adapter', protocol: 'late-mark', payload }];
+  changes.record(state, { origin: 2, sequence: 1, events }, { nowMs: 3000 });
+  const run = { origin: 2, incarnation: 1, first: 2, commands: [Uint8Array.of(1)] };
+  queue.push(run, { earliestMs: 2000, latestMs, index: 0 }, 5100);
+  const doubted = new Map([[2, { pipeline: 0, state: 'doubted' }]]);
+  queue.departed(2, { incarnation: 1, doubted });
+  expect(queue.next(5100).newer.counts).toEqual([count]);
+});
+
 it.each([
   ['remembers the skip', true, () => {}, 1],
   ['has restarted since', true, (changes) => changes.restart(5, 3000), 0],

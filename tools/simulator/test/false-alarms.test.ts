@@ -1,6 +1,8 @@
 // The simulator must not blame a correct cluster.
 import { expect, it } from 'vitest';
+import { MemoryInode } from '../../../packages/storage/src/testing/memory-inode.ts';
 import { SimSocket } from '../src/adapters/socket.ts';
+import { SimDisk } from '../src/disk.ts';
 import { Upgrade } from '../src/faults/upgrade.ts';
 import { Commands } from '../src/invariants/commands.ts';
 import { Cores } from '../src/invariants/cores.ts';
@@ -32,6 +34,37 @@ it.each([
     expect(world.violation?.invariant).toBe(invariant);
   },
 );
+
+it.each([
+  [true, [9]],
+  [false, [7, 9]],
+])('a leader that installs a snapshot (%s) has counted replicas for %j', (installs, expected) => {
+  const counted = [];
+  const logs = { leads() {}, commits: (_, index) => counted.push(index) };
+  const cores = new Cores(new World(1), logs, { at: () => ({ index: -1 }) }, { touched() {} });
+  const raft = { role: 'leader', term: 2, commit: 5, lastIndex: 9 };
+  const state = { appliedIndex: 5 };
+  const node = { id: 1, replica: { raft, state, status: () => ({ health: 'ok', peers: [] }) } };
+  cores.touched(node);
+  if (installs) cores.leaderInstalls(node);
+  for (const index of [7, 9]) {
+    raft.commit = index;
+    state.appliedIndex = index;
+    cores.touched(node);
+  }
+  expect(counted).toEqual(expected);
+});
+
+it('a rotten bit that is drawn again stays rotten', () => {
+  const world = new World(1);
+  world.stream = () => ({ below: () => 0 });
+  const disk = new SimDisk(world, 1, {}, {});
+  const segment = new MemoryInode();
+  segment.write(0, Uint8Array.of(6));
+  disk.files.names.create('wal/1.wal', segment);
+  const afterRot = () => disk.rotEnd(() => true) && segment.read(0, 1)[0];
+  expect([afterRot(), afterRot()]).toEqual([7, 7]);
+});
 
 it('the operator adds no older member once the last finalize is due', () => {
   const joined = Array.from({ length: 50 }, (_, seed) => {

@@ -151,7 +151,11 @@ export const REQUESTS: readonly Revert[] = [
   {
     name: 'release-in-a-hand-over',
     title: 'a new leader takes the grant before a freeze for newer than its release',
-    failure: /^SentIsApplied:/,
+    test: {
+      file: 'packages/replica/test/run-queue.test.ts',
+      name: 'a new leader compares a grant',
+    },
+    failure: /expected \[ 2 \] to deeply equal \[ \+0 \]/,
     edits: [
       {
         file: `${REPLICA}/requests/unlisted-changes.ts`,
@@ -197,7 +201,11 @@ export const REQUESTS: readonly Revert[] = [
   {
     name: 'renewals-fill-the-backlog',
     title: 'renewals wait for their batch although their backlog stops proposals',
-    failure: /^LeaseEventually:/,
+    test: {
+      file: 'packages/replica/test/checkpoint-writer.test.ts',
+      name: 'lets renewals wait only below',
+    },
+    failure: /batches: expected \+0 to be 1/,
     edits: [
       {
         file: `${REPLICA}/checkpoint/checkpoint-writer.ts`,

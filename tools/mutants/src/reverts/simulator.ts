@@ -7,13 +7,21 @@ export const SIMULATOR: readonly Revert[] = [
   {
     name: 'bit-rots-twice',
     title: 'bit rot flips a rotten bit back',
-    failure: /^DurableLog: .* calls it clean/,
+    test: {
+      file: 'tools/simulator/test/false-alarms.test.ts',
+      name: 'a rotten bit that is drawn again',
+    },
+    failure: /expected \[ 7, 6 \]/,
     edits: [{ file: `${SOURCE}/disk.ts`, find: 'this.#flipped.has(bit.join())', replace: 'false' }],
   },
   {
     name: 'closed-during-repair',
     title: 'a member that was closed during a repair is checked like a repaired one',
-    failure: /^AppliedOrder:/,
+    test: {
+      file: 'tools/simulator/test/false-alarms.test.ts',
+      name: 'a checkpoint ahead of the commit index',
+    },
+    failure: /expected 'AppliedOrder'/,
     edits: [
       {
         file: `${SOURCE}/invariants/cores.ts`,
@@ -53,7 +61,11 @@ export const SIMULATOR: readonly Revert[] = [
   {
     name: 'leader-commits-by-snapshot',
     title: 'a snapshot that a leader installs is taken for a commit by counting',
-    failure: /^CommitOwnTerm:/,
+    test: {
+      file: 'tools/simulator/test/false-alarms.test.ts',
+      name: 'a leader that installs a snapshot',
+    },
+    failure: /expected \[ 7, 9 \] to deeply equal \[ 9 \]/,
     edits: [{ file: `${SOURCE}/invariants/cores.ts`, find: '&& !isInstalled', replace: '' }],
   },
   {
