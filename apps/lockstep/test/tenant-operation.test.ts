@@ -94,8 +94,9 @@ it.each([{}, { database }])("a database's new owner sees no earlier locks: %j", 
   const pay = await tenant('pay', { database });
   await pay.say('SET shop:l present NX PX 9000');
   const atAdmin = await pay.get(`lock?${new URLSearchParams({ protocol, name })}`);
-  for (const history of [await pay.say('LOCK HISTORY shop:l'), atAdmin.history]) {
-    expect.soft(JSON.stringify(history)).toContain('present');
-    expect.soft(JSON.stringify(history)).not.toContain('former');
-  }
+  // The admin port shows an owner only as a digest.
+  expect(atAdmin.history).toMatchObject([{ kind: 'granted', client: { tenant: 'pay' } }]);
+  const atRedis = JSON.stringify(await pay.say('LOCK HISTORY shop:l'));
+  expect(atRedis).toContain('present');
+  expect(atRedis).not.toContain('former');
 });

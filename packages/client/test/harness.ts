@@ -1,9 +1,10 @@
 import type { Socket } from 'node:net';
 import { submitted } from '@lockstep/replica';
 import { encodeRaiseFeatureLevel, FEATURE_LEVEL } from '@lockstep/state-machine';
-import { afterAll, afterEach, beforeAll } from 'vitest';
+import { afterAll, afterEach, beforeAll, beforeEach, vi } from 'vitest';
 import { Relay } from '../../../test/support/relay.ts';
 import { AlarmRequest_AlarmAction as Action, AlarmType } from '../../adapter-etcd/src/gen/rpc.ts';
+import { Pipeline } from '../../adapter-etcd/src/session/grpc/pipeline.ts';
 import { KV, MAINTENANCE } from '../../adapter-etcd/src/wire/api.ts';
 import { EtcdFixture } from '../../adapter-etcd/test/etcd-fixture.ts';
 import { type Client, type ConnectOptions, connect } from '../src/index.ts';
@@ -74,10 +75,15 @@ export class Wire {
 }
 
 /** One in-process member for a test file. Clients and wires are closed after each test. */
-export function useMember(
-  options: () => Parameters<typeof EtcdFixture.open>[0] = () => ({}),
-  featureLevel = FEATURE_LEVEL,
-) {
+/** In this suite, members let no contenders share a lease, as with etcd. */
+export function withoutSharedLeases() {
+  beforeEach(() => {
+    const spy = vi.spyOn(Pipeline.prototype, 'keysPerLease', 'get').mockReturnValue(0);
+    return () => spy.mockRestore();
+  });
+}
+
+export function useMember(options: () => Parameters<typeof EtcdFixture.open>[0] = () => ({})) {
   const clients: Client[] = [];
   const wires: Wire[] = [];
   const member = {
@@ -116,8 +122,8 @@ export function useMember(
     },
   };
   beforeAll(async () => {
-    member.server = await EtcdFixture.open({ featureLevel, ...options() });
-    await submitted(member.server.replica, encodeRaiseFeatureLevel(featureLevel));
+    member.server = await EtcdFixture.open({ featureLevel: FEATURE_LEVEL, ...options() });
+    await submitted(member.server.replica, encodeRaiseFeatureLevel(FEATURE_LEVEL));
     member.address = `127.0.0.1:${member.server.handle.port}`;
   });
   afterEach(async () => {

@@ -3,15 +3,16 @@ import { listEtcdLocks } from '../../adapter-etcd/src/index.ts';
 import { KvService } from '../../adapter-etcd/src/services/kv.ts';
 import { KV, LEASE, LOCK, MAINTENANCE } from '../../adapter-etcd/src/wire/api.ts';
 import { clock } from '../src/async/clock.ts';
-import { aborted, b, LONG, useMember } from './harness.ts';
+import { aborted, b, LONG, useMember, withoutSharedLeases } from './harness.ts';
 
 afterEach(() => vi.restoreAllMocks());
 
 describe.each([
-  ['shared leases', undefined],
-  ['the level of 0.6.0', 6],
-])('with %s', (_, level) => {
-  const member = useMember(undefined, level);
+  ['shared leases', true],
+  ['a lease for each contender', false],
+])('with %s', (_, isShared) => {
+  if (!isShared) withoutSharedLeases();
+  const member = useMember();
   const queued = (name: string, length: number) =>
     expect.poll(() => member.queue(name), { interval: 50 }).toHaveLength(length);
 
@@ -49,7 +50,7 @@ describe.each([
     for (let n = 0; n < 500; n++) client.lock('crowd', options).catch(() => undefined);
     await queued('crowd', 501);
     const leases = new Set((await member.queue('crowd')).map(({ lease }) => lease));
-    if (level === undefined) expect(leases.size).toBeLessThan(5);
+    if (isShared) expect(leases.size).toBeLessThan(5);
     const renewals = vi.spyOn(member.server.replica, 'renew');
     const busy = setInterval(() =>
       Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 30),
@@ -87,7 +88,7 @@ describe.each([
     const calls = vi.spyOn(KvService.prototype, 'txn').mockImplementationOnce(() => wire.reset());
     await client.withLock('late', LONG, () => 0);
     const late = await member.server.refusal(KV.txn, calls.mock.calls[0]![0]);
-    if (level === undefined) expect(late).toBe('no error');
+    if (isShared) expect(late).toBe('no error');
     await queued('late', 0);
     await other.commit([]);
   });
@@ -111,7 +112,7 @@ describe.each([
     const leader = { value: 'first', token: first.token };
     expect(await client.leader('orders')).toEqual(leader);
     expect((await client.leaders('orders')[Symbol.asyncIterator]().next()).value).toEqual(leader);
-    if (level === undefined) {
+    if (isShared) {
       const listed = listEtcdLocks(member.server.replica.state).find(
         ({ name }) => name === 'orders',
       );

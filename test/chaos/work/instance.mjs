@@ -31,7 +31,7 @@ async function step(resource, { token }, due, kind) {
 
 const client = createClient({ endpoints });
 process.once('SIGTERM', () => client.close());
-const job = { every: 1000, missed: 'all', backoff: 10, ttl: 3000 };
+const job = { every: 2000, missed: 'all', backoff: 10, ttl: 3000 };
 await Promise.all([
   client.schedule('report', job, async (hold, { due }) => {
     await step('report', hold, due.getTime(), 'begin');

@@ -13,6 +13,8 @@ import { pass } from '../../support/until.ts';
 
 const FAULTS = 100;
 const PARTITIONS = 9;
+/** As in instance.mjs. */
+const EVERY_MS = 2000;
 const SKEWS_MS = [120_000, 119_700, 0, -120_000];
 /** Longer than the instances' TTL. */
 const AWAY_MS = 4000;
@@ -90,7 +92,7 @@ it.runIf(isLong)('keeps one holder, and runs each time once', { timeout: 1_800_0
     await pass(700);
   }
 
-  const end = Math.floor((Date.now() + SKEWS_MS[0]!) / 1000) * 1000;
+  const end = Math.floor((Date.now() + SKEWS_MS[0]!) / EVERY_MS) * EVERY_MS;
   const patience = { timeout: 180_000, interval: 500 };
   await expect.poll(() => Math.max(...finished.keys()), patience).toBeGreaterThanOrEqual(end);
   const working = `SELECT count(DISTINCT resource)::INT AS held FROM steps
@@ -112,7 +114,10 @@ it.runIf(isLong)('keeps one holder, and runs each time once', { timeout: 1_800_0
     latest.set(step.resource, step);
   }
   const done = steps.filter(({ kind, due }) => kind === 'done' && due <= end).map(({ due }) => due);
-  const all = Array.from({ length: (end - done[0]!) / 1000 + 1 }, (_, at) => done[0]! + 1000 * at);
+  const all = Array.from(
+    { length: (end - done[0]!) / EVERY_MS + 1 },
+    (_, at) => done[0]! + EVERY_MS * at,
+  );
   expect([...new Set(done)]).toEqual(all);
   const holds = new Set(steps.map(({ resource, token }) => `${resource} ${token}`)).size;
   console.log(

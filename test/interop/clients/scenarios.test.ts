@@ -10,7 +10,7 @@ import { Credentials } from '@lockstep/listener';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { lockstep } from '../../../apps/lockstep/test/run-command.ts';
 import { KV, LEASE } from '../../../packages/adapter-etcd/src/wire/api.ts';
-import { b, LONG, useMember } from '../../../packages/client/test/harness.ts';
+import { b, LONG, useMember, withoutSharedLeases } from '../../../packages/client/test/harness.ts';
 import { TestAuthority } from '../../support/certificates.ts';
 import { Cluster } from '../../support/cluster.ts';
 import { temporaryDirectory } from '../../support/directories.ts';
@@ -471,16 +471,16 @@ describe.each(LANGUAGES)('$language', ({ command, has }) => {
     });
   });
 
-  describe('with a release that cannot share leases', () => {
-    const old = useMember(() => ({}), 6);
+  describe('with a server that cannot share leases', () => {
+    withoutSharedLeases();
 
     it('gives each contender a lease, and names its key after it', async () => {
-      const client = await connect({ endpoints: old.address });
+      const client = await connect();
       const first = client.lock();
       await first.holds();
       const second = client.lock();
-      await expect.poll(() => old.queue(name)).toHaveLength(2);
-      for (const { key, lease } of await old.queue(name)) {
+      await expect.poll(() => member.queue(name)).toHaveLength(2);
+      for (const { key, lease } of await member.queue(name)) {
         expect(`${key}`).toBe(`${name}/${lease.toString(16)}`);
       }
       await first.endsWith('ok');

@@ -65,15 +65,15 @@ export class Pipeline {
     stream.onCancelled(() => {
       for (const call of this.#open.keys()) this.#close(call);
     });
-    stream.send({ id: 0, keysPerLease: this.#keysPerLease });
+    stream.send({ id: 0, keysPerLease: this.keysPerLease });
   }
 
-  get #keysPerLease(): number {
+  get keysPerLease(): number {
     return this.#server.identity.enabled ? KEYS_PER_CHECKED_LEASE : KEYS_PER_LEASE;
   }
 
   reply(call: PipelinedCall, response: Envelope): void {
-    response.keysPerLease = this.#keysPerLease;
+    response.keysPerLease = this.keysPerLease;
     this.stream.send(response, () => this.#close(call));
   }
 
