@@ -74,11 +74,13 @@ export async function tryBranches(): Promise<Branch[]> {
   const { differenceFrom } = await import(/* @vite-ignore */ pathToFileURL(outfile).href);
   rmSync(directory, { recursive: true });
 
-  const logs = new Map<string, StoredLog>();
+  const logs = new Map<string, StoredLog[]>();
+  const differenceIn = (version: string): string | undefined =>
+    logs.get(version).reduce((found, log) => found ?? differenceFrom(log), undefined);
   for (const { version } of RELEASES) {
-    logs.set(version, readLog(version));
+    logs.set(version, [readLog(version, 'staged'), readLog(version)]);
     replayed = version;
-    const difference = differenceFrom(logs.get(version));
+    const difference = differenceIn(version);
     if (difference !== undefined) throw new Error(`${version}: ${difference}`);
   }
   for (const branch of branches) {
@@ -87,7 +89,7 @@ export async function tryBranches(): Promise<Branch[]> {
       ({ version, featureLevel }) =>
         featureLevel < branch.level &&
         branch.reachedBy.has(version) &&
-        differenceFrom(logs.get(version)) !== undefined,
+        differenceIn(version) !== undefined,
     )?.version;
   }
   return branches;

@@ -2,20 +2,19 @@
 //   npx tsx test/system/stored-logs/generate.ts VERSION
 // Run it for each new release, and for an old one after you extend the workload.
 import { execFileSync } from 'node:child_process';
-import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout } from 'node:timers/promises';
-import { pathToFileURL } from 'node:url';
-import { brotliCompressSync, constants } from 'node:zlib';
 import { onlyVoters } from '@lockstep/replica';
-import { nodeClock, nodeScheduler } from '@lockstep/replica/node';
 import { type LogStore, NodeFileSystem, openWal } from '@lockstep/storage';
+import { nodeClock, nodeScheduler } from '../../../packages/replica/src/node/ports.ts';
 import { Cluster, type Member } from '../../support/cluster.ts';
 import { freePort } from '../../support/ports.ts';
-import { previousBuild, RELEASES, type Release } from '../../support/previous-build.ts';
+import { RELEASES } from '../../support/previous-build.ts';
 import { until } from '../../support/until.ts';
-import { type Build, type Entry, Replay, type StoredLog } from './replay.ts';
+import { buildOf, mainOf, store } from './release.ts';
+import { type Entry, Replay, type StoredLog } from './replay.ts';
 import { Session } from './session.ts';
 import { afterUpgrade, workload } from './workload.ts';
 
@@ -23,27 +22,6 @@ const release = RELEASES.find(({ version }) => version === process.argv[2]);
 if (release === undefined) throw new Error('name a version from RELEASES in previous-build.ts');
 const latest = RELEASES.at(-1)!;
 const level = release.featureLevel;
-
-function mainOf(which: Release): string {
-  const { main, missing } = previousBuild(which);
-  if (main === undefined) throw new Error(missing);
-  return main;
-}
-
-async function buildOf(which: Release): Promise<Build> {
-  const load = (name: string) =>
-    import(pathToFileURL(join(mainOf(which), `../../../../packages/${name}/dist/index.js`)).href);
-  const protocols = ['etcd', 'zookeeper', 'redis', ...(which.featureLevel >= 3 ? ['consul'] : [])];
-  const extensionOf = async (name: string) => (await load(`adapter-${name}`))[`${name}Extension`];
-  const { createStateMachine } = await load('state-machine');
-  const withWholeKeys = ({ image, ...options }) =>
-    createStateMachine({ ...options, image: { set: (key, value) => image.set('', key, value) } });
-  return {
-    decodeEntry: (await load('model')).decodeEntry,
-    createStateMachine: which.featureLevel === 1 ? withWholeKeys : createStateMachine,
-    extensions: await Promise.all(protocols.map(extensionOf)),
-  };
-}
 
 /** The whole log of a stopped member, read from a copy. */
 async function entriesIn(dataDirectory: string, scratch: string): Promise<Entry[]> {
@@ -78,12 +56,6 @@ async function run(member: Member, atLevel: number, work: (session: Session) => 
   session.close();
 }
 
-function store(ending: string, bytes: Buffer): void {
-  const params = { [constants.BROTLI_PARAM_LGWIN]: 24, [constants.BROTLI_PARAM_QUALITY]: 9 };
-  const file = new URL(`golden/${release!.version}.${ending}.br`, import.meta.url);
-  writeFileSync(file, brotliCompressSync(bytes, { params }));
-}
-
 const consulPort = await freePort();
 const directory = mkdtempSync(join(tmpdir(), 'lockstep-sample-'));
 const archive = join(directory, 'archive');
@@ -106,7 +78,7 @@ try {
   }
   await member.stop('SIGTERM');
   const tar = ['-c', '--owner=0', '--group=0', '--numeric-owner', '-C', directory, 'archive'];
-  if (level >= 4) store('archive.tar', execFileSync('tar', tar, { maxBuffer: 2 ** 30 }));
+  if (level >= 4) store(release, 'archive.tar', execFileSync('tar', tar, { maxBuffer: 2 ** 30 }));
 
   const own = await entriesIn(data, join(directory, 'own'));
   const replay = new Replay(await buildOf(release));
@@ -122,7 +94,7 @@ try {
   notes.push(...entries.map((entry) => later.apply(entry)).slice(own.length));
 
   const log: StoredLog = { entries, notes, ownEntries: own.length, rows: replay.rowsDigest() };
-  store('log', Buffer.from(JSON.stringify(log)));
+  store(release, 'log', Buffer.from(JSON.stringify(log)));
 } finally {
   await cluster.stop();
   rmSync(directory, { recursive: true });

@@ -1,6 +1,8 @@
 import { setTimeout } from 'node:timers/promises';
+import { body, OPEN, Op } from '../../support/zookeeper.ts';
 import type { Session } from './session.ts';
 
+const SET_ACL = 7;
 const LONG = 'n'.repeat(2000);
 
 /** `body` for i from 1 to `count`, in scripts that each stay within the budget. */
@@ -59,6 +61,13 @@ export async function values(session: Session): Promise<void> {
     FLUSHALL`;
   await session.plain(`CONFIG SET notify-keyspace-events KEAm${lines}`);
   await session.scripted(`${lines}\nGET missing`);
+  await session.plain('XADD counted 1-1 a 1');
+  await session.scripted('XSETID counted 1-1 ENTRIESADDED 9007199254740990');
+  await session.script(
+    "redis.pcall('restore', 'copy', 0, redis.pcall('dump', KEYS[1]))",
+    '1',
+    'counted',
+  );
   await session.plain(`
     MULTI
     SET a 1
@@ -92,6 +101,10 @@ export async function scripts(session: Session): Promise<void> {
   await session.script("error(string.rep('long ', 100))");
   await session.script('for i = 1, 5000 do end');
   await session.call(['EVAL_RO', 'return 7', '0']);
+  await session.plain('MULTI\nINCR fits\nEVAL_RO return(9) 0\nEXEC');
+  await session.script('local t = {[0] = 0} for i = 1, 200 do t[i] = i end');
+  for (let i = 1; i <= 8; i++)
+    await session.script(`for i = 1, ${i} do end return {${'1,'.repeat(i)}}`);
   await session.call(['SCRIPT', 'LOAD', 'return 8']);
   const library = "#!lua name=lib\nredis.register_function('f', function() return 1 end)";
   await session.call(['FUNCTION', 'LOAD', library]);
@@ -103,21 +116,48 @@ export async function scripts(session: Session): Promise<void> {
     await session.script(`${fill} redis.call('incr', 'fits') return t`);
     await session.script(`${fill} local s = table.concat(t):upper() redis.call('incr', 'fits')`);
   }
+  const keys = Array.from({ length: 1000 }, (_, i) => `m${i} 1`).join(' ');
+  await session.plain(`MSET ${keys}`);
   await session.option('transaction-steps', 1_000_000);
+  if (session.level === 1) await nearAllowance(session, release);
+}
+
+/** At level 1, the scripts of an EXEC share four million steps, which the notes do not show. */
+async function nearAllowance(session: Session, release: string): Promise<void> {
+  const almostAll = 'for i = 1, 3999900 do end';
+  await session.script(`${almostAll} redis.call('incr', 'fits')`);
+  for (const scripts of [["error('failed')"], Array(10).fill(release)]) {
+    await session.plain('MULTI');
+    for (const script of [...scripts, almostAll]) await session.script(script, '1', 'mutex', 'x');
+    await session.plain('INCR fits\nEXEC');
+  }
 }
 
 export async function largeValues(session: Session): Promise<void> {
-  if (session.level === 1) {
+  await session.scripted('SETRANGE longest 4194304 x\nDEL longest');
+  if (session.level <= 2) {
     await repeat(session, 50_001, "redis.call('set', i, '')");
     await session.scripted('KEYS 1');
-    return session.plain('FLUSHALL');
+    await session.plain('MULTI\nDEL 1\nKEYS 2\nEXEC\nFLUSHALL');
   }
+  if (session.level === 1) return;
   await repeat(session, 600, "redis.call('zadd', 'large', i, i) redis.call('set', 'k' .. i, i)");
   await session.scripted('ZRANGE large 0 -1\nKEYS k1*');
   await session.option('transaction-steps', 5000);
   await session.script("redis.call('set', 'page', redis.call('scan', 0, 'count', 1000)[1])");
   await session.option('transaction-steps', 1_000_000);
   await repeat(session, 5000, "redis.call('sadd', 'dropped', i)");
+  await session.option('transaction-steps', 20_000);
+  await session.script("redis.call('set', 'read', #redis.call('smembers', 'dropped'))");
+  await session.script("for i = 1, 400 do redis.call('srem', 'dropped', i) end");
+  await session.option('transaction-steps', 5000);
+  await session.script(
+    "redis.call('set', 'page', redis.call('sscan', 'dropped', 0, 'count', 5000)[1])",
+  );
+  await session.script(
+    "redis.call('scard', 'dropped') redis.call('set', 'page', redis.call('scan', 0, 'count', 1000)[1])",
+  );
+  await session.option('transaction-steps', 1_000_000);
   await session.plain('DEL dropped');
   await repeat(session, 600, "redis.call('rpush', 'queue', i % 7)");
   await session.script("for i = 1, 5 do redis.call('lrem', 'queue', 1, i) end");
@@ -143,9 +183,11 @@ export async function locks(session: Session): Promise<void> {
   await waiter(queued);
   await waiter('LOCK ACQUIRE lock third PX 100000 BLOCK 0');
   await waiter('LOCK ACQUIRE lock fourth PX 100 BLOCK 300');
-  await session.scripted('LOCK WAITERS lock\nSET lock other NX\nLOCK ACQUIRE lock x PX 9');
-  // Its reply has fewer fields in 0.1.0, and apply has no branch for that.
-  if (session.level > 1) await session.scripted('LOCK INFO lock');
+  await session.scripted(`
+    SET lock other NX
+    LOCK ACQUIRE lock x PX 9
+    LOCK INFO lock
+    LOCK QUEUE lock`);
   await waiter('LOCK ACQUIRE lock fifth PX 100 BLOCK 300 MAXQUEUE 3');
   second.close();
   await setTimeout(150);
@@ -161,6 +203,7 @@ export async function locks(session: Session): Promise<void> {
     LOCK ACQUIRE turns writer PX 100000`);
   for (const ttl of [90_000, 1000])
     await waiter(`LOCK ACQUIRE turns reader PX ${ttl} SHARED BLOCK 0`);
+  await waiter('LOCK ACQUIRE turns another PX 90000 SHARED BLOCK 0');
   await session.plain('LOCK RELEASE turns writer');
   const owner = "i .. string.rep('o', 200)";
   await repeat(
@@ -169,8 +212,17 @@ export async function locks(session: Session): Promise<void> {
     `redis.pcall('lock', 'acquire', 'full', ${owner}, 'px', 90000, 'shared')`,
     10,
   );
-  await waiter(`LOCK ACQUIRE full ${'o'.repeat(250)} PX 100 SHARED BLOCK 300`);
-  await session.plain('LOCK ACQUIRE left first PX 100000');
+  await waiter(`LOCK ACQUIRE full ${'o'.repeat(250)} PX 100 SHARED BLOCK 0`);
+  await session.plain(`LOCK EXTEND full 1${'o'.repeat(200)} PX 95000`);
+  await session.plain('LOCK ACQUIRE left first PX 100000\nLOCK ACQUIRE order holder PX 100000');
+  const oldest = await waiter('LOCK ACQUIRE order twice PX 100000 BLOCK 0');
+  for (const owner of ['once', 'twice'])
+    await waiter(`LOCK ACQUIRE order ${owner} PX 100000 BLOCK 0`);
+  await session.scripted('LOCK QUEUE order');
+  await session.scripted('LOCK INFO order');
+  oldest.close();
+  await setTimeout(150);
+  await session.plain('LOCK RELEASE order holder');
   await session.plain('DEL full\nSET claimed owner NX PX 100000\nBLPOP nothing 0.05');
   await session.admin('/api/unlock', { protocol: 'redis', name: 'claimed', force: true });
   (await waiter('LOCK ACQUIRE bound owner PX 100000 SESSION')).close();
@@ -182,7 +234,17 @@ export async function locks(session: Session): Promise<void> {
 export async function fullStore(session: Session): Promise<void> {
   if (session.level === 1) return;
   await session.plain('SET present 1\nSET spare 1\nHSET fields a 1\nSET spent 1');
+  await repeat(session, 600, "redis.call('sadd', 'large', i)");
+  await session.plain('SET twice 1\nSET third 1\nSET moved 1');
   await session.option('quota-backend-bytes', 1000);
+  await session.plain('MULTI\nDEL twice\nSET twice 2\nEXEC');
+  await session.script("redis.call('del', 'third') redis.pcall('copy', 'large', 'larger')");
+  await session.plain('GUARD HIGH unused 1 PEXPIRE moved 90000');
+  await session.zookeeper.call(
+    SET_ACL,
+    body.setAcl('/app', [{ perms: 31, scheme: 'digest', id: `${LONG}:x` }, ...OPEN]),
+  );
+  await session.zookeeper.call(Op.setData, body.setData('/app', LONG));
   await session.plain(`
     SET present 2
     SET present 3

@@ -39,8 +39,9 @@ const BOOTSTRAP = {
 };
 const SINK = { wanted: () => true, transaction() {}, result() {}, renewed() {} };
 
-export function readLog(version: string): StoredLog {
-  const file = new URL(`golden/${version}.log.br`, import.meta.url);
+/** What the release has written, or else what generate-staged.ts has made it apply. */
+export function readLog(version: string, kind: 'log' | 'staged' = 'log'): StoredLog {
+  const file = new URL(`golden/${version}.${kind}.br`, import.meta.url);
   return JSON.parse(brotliDecompressSync(readFileSync(file)).toString());
 }
 

@@ -7,4 +7,5 @@ it.each(RELEASES)('replays the log of $version to its hashes, steps and rows', (
   const log = readLog(version);
   expect(log.entries.length).toBeGreaterThan(200);
   expect(differenceFrom(log)).toBeUndefined();
+  expect(differenceFrom(readLog(version, 'staged'))).toBeUndefined();
 });

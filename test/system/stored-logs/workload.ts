@@ -107,6 +107,7 @@ async function bridges(session: Session): Promise<void> {
   // Holders from before the bridge.
   await create('/held');
   await create('/held/_c_00000000-0000-0000-0000-000000000000-lock-', 3);
+  await create(`/held/${'0'.repeat(32)}__lock__`, 3);
   await put('single');
   for (const name of ['held', 'single', 'job', 'set']) await add(name);
   await session.plain('SET single owner NX PX 100000\nSET job owner NX PX 100000');
@@ -121,17 +122,37 @@ async function bridges(session: Session): Promise<void> {
   await (await session.connect('PSUBSCRIBE *')).next();
   await etcd.revoke(lease);
   await session.plain('DEL job\nZADD set 1 __write__ 1 owner\nPEXPIRE set 100000');
-  await session.scripted('GET set\nDEL set\nHSET set owner 1\nPEXPIRE set 100000\nGET set');
+  await session.scripted(
+    'GET set\nPERSIST set\nPTTL set\nDEL set\nHSET set owner 1\nPEXPIRE set 100000\nGET set',
+  );
+  await session.script(`redis.call('del', 'set') redis.call('hset', 'set', 'owner', 1)
+    redis.call('set', 'ttl', redis.call('pttl', 'set')) redis.call('pexpire', 'set', 100000)`);
   await session.admin('/api/bridges', { action: 'remove', name: 'set' });
+}
+
+/** The tenants' secrets, by name. They outlast the upgrade. */
+const secrets = new Map<string, string>();
+
+async function connectAs(session: Session, name: string) {
+  const client = await session.connect();
+  await session.plain(`AUTH ${name} ${secrets.get(name)}`, client);
+  return client;
+}
+
+/** Only a refusal shows what a tenant is charged. A key `lock:NAME` has a deposit. */
+async function fillWithLocks(session: Session, stem: string): Promise<void> {
+  const client = await connectAs(session, 'locker');
+  for (let i = 0; i < 40; i++) {
+    const pairs = Array.from({ length: 10 }, (_, j) => `lock:locker:${stem}${i}-${j} x`);
+    await session.plain(`MSET ${pairs.join(' ')}`, client);
+  }
 }
 
 async function tenants(session: Session): Promise<void> {
   const change = (request: object) => session.admin('/api/tenants', request);
   const logIn = async (name: string, more: object = {}) => {
-    const { secret } = await change({ action: 'add', name, ...more });
-    const client = await session.connect();
-    await session.plain(`AUTH ${name} ${secret}`, client);
-    return client;
+    secrets.set(name, (await change({ action: 'add', name, ...more })).secret);
+    return connectAs(session, name);
   };
   const addPrefixes = [{ protocol: 'redis', prefix: '+switch' }];
   const team = await logIn('team', session.level === 4 ? { addPrefixes } : {});
@@ -153,12 +174,16 @@ async function tenants(session: Session): Promise<void> {
     team,
     'team:reply',
   );
+  await logIn('locker', { quotaBytes: 65_536 });
+  await fillWithLocks(session, 'first');
   await session.option('quota-backend-bytes', 1_000_000);
   for (let i = 0; i < 40; i++) await session.plain(`SETRANGE team:${i} 20000 x`, team);
   // A bridge records less while the store is nearly full.
   await session.admin('/api/bridges', { action: 'add', name: 'tight' });
   for (let i = 0; i < 30; i++)
-    await session.plain(`SETRANGE filler:${i} 20000 x\nSET tight ${i} NX PX 9000\nDEL tight`);
+    await session.plain(
+      `SETRANGE filler:${i} 20000 x\nSET tight ${i} NX PX 9000\nSET tight other NX PX 9000\nDEL tight`,
+    );
   await session.script("for i = 0, 49 do redis.call('del', 'filler:' .. i, 'team:' .. i) end");
   await session.option('quota-backend-bytes', 0);
   await disarm(session);
@@ -189,6 +214,10 @@ export async function workload(session: Session): Promise<void> {
 export async function afterUpgrade(session: Session): Promise<void> {
   await repeat(session, 3, "redis.call('set', 'settings/' .. i, i)");
   await session.plain('LOCK RELEASE team:lock owner\nDEL team:plain\nLOCK RELEASE left first');
+  if (secrets.has('locker')) {
+    await session.admin('/api/tenants', { action: 'set', name: 'locker', quotaBytes: 200_000 });
+    await fillWithLocks(session, 'later');
+  }
   await session.etcd.put('history/large', 'small');
   await session.zookeeper.call(Op.setData, body.setData('/app', 'upgraded'));
 }

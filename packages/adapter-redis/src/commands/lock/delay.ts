@@ -43,9 +43,9 @@ export function setDelay(execution: Execution, argv: readonly ByteString[]): Rep
 /** Parses the option of LOCK FORCE key [DELAY ms]. */
 export function forcedDelay({ reader }: Execution, argv: readonly ByteString[]): number {
   if (argv.length === 3) return 0;
-  if (argv.length !== 5 || argv[3]!.toUpperCase() !== 'DELAY') throw new CommandError(SYNTAX_ERROR);
   if (reader.featureLevel < SINCE.lockDelay) {
     throw new CommandError('ERR LOCK FORCE with DELAY is not supported yet');
   }
+  if (argv.length !== 5 || argv[3]!.toUpperCase() !== 'DELAY') throw new CommandError(SYNTAX_ERROR);
   return parseDelay(argv[4]!);
 }

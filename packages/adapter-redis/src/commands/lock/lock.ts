@@ -304,7 +304,8 @@ function info(execution: Execution, argv: readonly ByteString[]): Reply {
   items.push('expires-at', lock.deadline === 0 ? null : absoluteExpiryMs(execution, record));
   items.push('ttl', millisecondsLeft(execution, record), 'meta', meta);
   items.push('client-id', client?.id ?? null, 'client-addr', client?.address ?? null);
-  items.push('lib', client?.library ?? null);
+  if (execution.reader.featureLevel >= SINCE.redisLibraryName)
+    items.push('lib', client?.library ?? null);
   items.push('holds', lock.holds, 'session', lock.lease === 0 ? 0 : 1);
   items.push('queue-length', lock.queueLength);
   return { kind: 'map', items };

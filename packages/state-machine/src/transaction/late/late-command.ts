@@ -1,5 +1,5 @@
 import type { ByteString } from '@lockstep/model';
-import { type CallerState, SINCE, undoes } from '@lockstep/model';
+import { type CallerState, undoes } from '@lockstep/model';
 import type {
   ChangeEvent,
   LateCommand,
@@ -60,11 +60,7 @@ export class LateJudge implements LateCommand {
   }
 
   get #knowsOverwrites(): boolean {
-    return (
-      this.#protectsValues &&
-      !this.#newer.isUnknown &&
-      this.#tx.featureLevel >= SINCE.replacedValues
-    );
+    return this.#protectsValues && !this.#newer.isUnknown;
   }
 
   /** Defined if undoing the command leaves no hole. */
