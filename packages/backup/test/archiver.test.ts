@@ -1,3 +1,4 @@
+import { FEATURE_LEVEL } from '@lockstep/model';
 import { describe, expect, test, vi } from 'vitest';
 import type { ArchiverOptions } from '../src/archiver/archive-state.ts';
 import { readSummary } from '../src/format/index.ts';
@@ -40,6 +41,28 @@ describe('the backup continues', () => {
     await cluster.run(10_000);
     await cluster.expectComplete();
     expect(target.pieces('snapshot')).toHaveLength(1);
+  });
+
+  test('with a snapshot after a rise of the level, although all members restart first', async () => {
+    const levels = () => ({ heldLevel: FEATURE_LEVEL - 1 });
+    const { cluster, world, target } = await running({ levels });
+    const restartAll = async () => {
+      for (const member of world.members) world.kill(member);
+      for (const member of world.members) cluster.start(member);
+      await cluster.run(15_000, true);
+    };
+    await restartAll();
+    expect(target.pieces('snapshot')).toHaveLength(1);
+    target.failure = FULL;
+    world.leader!.replica.finalizeLevel(() => {});
+    await cluster.run(5000, true);
+    // The members must load the new level, and not replay the rise in front of their archivers.
+    await restartAll();
+    target.failure = undefined;
+    await restartAll();
+    expect(target.pieces('snapshot')).toHaveLength(2);
+    await restartAll();
+    expect(target.pieces('snapshot')).toHaveLength(2);
   });
 
   test('from the last member, without a quorum', async () => {

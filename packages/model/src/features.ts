@@ -129,6 +129,7 @@ export const FEATURES = {
   etcdMove: [10, "A cluster restored from etcd's directories keeps its id, and agrees on hashes."],
 
   forcedLevel: [11, 'A leader raises older data to the floor, without the absent members.'],
+  snapshotLevels: [11, "The summary of a backup's snapshot has its feature level."],
   literalNames: [11, "The command in a tenant's refusal has `--escaped` if its prefix needs that."],
   issuedTokens: [11, 'By default, a fenced write refuses a token that was never issued.'],
   consulMachines: [

@@ -162,7 +162,8 @@ export class ArchiveWriter {
         this.repaired = { atMs: run.clock.monotonicMs(), pauseMs };
       }
       const news = { snapshot, end: snapshot, oldest: oldest ?? snapshot, keys: state.keys };
-      state.advance(timeline, { ...news, floor: hasGap ? last : 0, repair: isRepair ? last : 0 });
+      const repairs = { floor: hasGap ? last : 0, repair: isRepair ? last : 0 };
+      state.advance(timeline, { ...news, ...repairs, level: piece.summary.featureLevel });
     });
   }
 

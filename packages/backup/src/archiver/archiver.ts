@@ -1,6 +1,6 @@
 // Runs on every member. See docs/decisions/0019-continuous-backup.md.
 import { setTimeout as delay } from 'node:timers/promises';
-import type { Timer } from '@lockstep/model';
+import { SINCE, type Timer } from '@lockstep/model';
 import {
   type ArchiverOptions,
   type ArchiverStatus,
@@ -134,13 +134,14 @@ export class Archiver {
   get #isSnapshotDue(): boolean {
     const state = this.#state;
     const { replica, snapshotIntervalMs, retentionMs } = state.options;
-    const { snapshot, end, keys } = state.progress!;
+    const { snapshot, end, keys, level = SINCE.snapshotLevels - 1 } = state.progress!;
     if (!state.mayStore) return false;
     if (isBroken(state.progress!) && this.#repairAgeMs < this.#writer.repaired.pauseMs)
       return false;
     if (snapshot === undefined || end === undefined || isBroken(state.progress!)) return true;
     if (replica.state.appliedIndex <= snapshot.last) return false;
-    if (snapshot.last < this.#levelIndex) return true;
+    // A summary does not tell the lower levels apart, so only `#levelIndex` shows a rise among them.
+    if (level < replica.state.featureLevel || snapshot.last < this.#levelIndex) return true;
     if (keys !== state.keys || !(state.continues(end) || state.continues(snapshot))) return true;
     const isUnchanged = replica.state.revision === snapshot.revision;
     const ageMs = Math.abs(replica.state.wall - snapshot.wallMax);

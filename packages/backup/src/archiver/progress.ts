@@ -26,6 +26,8 @@ export interface Progress {
   readonly end?: Point | undefined;
   /** The public keys of `snapshot`. See `keysOf`. */
   readonly keys?: string | undefined;
+  /** The feature level in the summary of `snapshot`. */
+  readonly level?: number | undefined;
   /** No earlier snapshot is relied on, because of damage, a gap or retention. It never falls. */
   readonly floor?: Index | undefined;
   /** The last damage. It can be that of the timeline before. */
@@ -66,6 +68,7 @@ export function merged(known: Progress, news: Partial<Progress>): Progress {
     snapshot,
     end: later(known.end, news.end),
     keys: snapshot === known.snapshot ? known.keys : news.keys,
+    level: snapshot === known.snapshot ? known.level : news.level,
     floor: Math.max(known.floor ?? 0, news.floor ?? 0),
     damage: (news.damage?.at ?? 0) > (known.damage?.at ?? 0) ? news.damage : known.damage,
     repair: Math.max(known.repair ?? 0, news.repair ?? 0),

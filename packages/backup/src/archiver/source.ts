@@ -1,5 +1,5 @@
 // Makes pieces from a member's log and checkpoint. Both are streamed, a page at a time.
-import { type CheckpointSnapshot, entryStamps, type Index } from '@lockstep/model';
+import { type CheckpointSnapshot, entryStamps, type Index, SINCE } from '@lockstep/model';
 import { backupBytes, type Replica } from '@lockstep/replica';
 import { readMetaRow } from '@lockstep/state-machine';
 import { digestOf, encodeLogPage, type Summary } from '../format/index.ts';
@@ -50,7 +50,7 @@ export async function withSnapshotPiece<T>(
   }
 }
 
-async function cutOf(view: CheckpointSnapshot): Promise<Cut> {
+async function cutOf(view: CheckpointSnapshot): Promise<Cut & Pick<Summary, 'featureLevel'>> {
   view.seek(META_KEY);
   const meta = await new Promise<Uint8Array | undefined>((resolve, reject) =>
     view.next(1, (error, rows) =>
@@ -59,6 +59,7 @@ async function cutOf(view: CheckpointSnapshot): Promise<Cut> {
   );
   if (meta === undefined) throw new Error('the checkpoint is empty');
   view.seek(new Uint8Array());
-  const { hash, ...cut } = readMetaRow(meta);
-  return { ...cut, digest: digestOf(hash) };
+  const { hash, featureLevel, ...cut } = readMetaRow(meta);
+  const level = featureLevel >= SINCE.snapshotLevels && { featureLevel };
+  return { ...cut, ...level, digest: digestOf(hash) };
 }

@@ -66,7 +66,10 @@ export async function survey(parts: Surveyed): Promise<Found> {
 }
 
 /** Undefined if the timeline has a history that this cluster does not share, or a newer format. */
-async function read({ run, history }: Surveyed, timeline: string): Promise<Found | undefined> {
+async function read(
+  { replica, run, history }: Surveyed,
+  timeline: string,
+): Promise<Found | undefined> {
   const notes = await listNotes(run, timeline);
   const floor = floorOf(notes);
   if (floor >= ABANDONED) return undefined;
@@ -83,7 +86,10 @@ async function read({ run, history }: Surveyed, timeline: string): Promise<Found
     const summary = await summaryOf(end);
     const verdict = await history.compare(end.last, summary);
     if (verdict === 'other') return undefined;
-    const recipients = ((snapshot && (await summaryOf(snapshot))) ?? summary)?.recipients;
+    const ofSnapshot = snapshot && (await summaryOf(snapshot));
+    const recipients = (ofSnapshot ?? summary)?.recipients;
+    // A damaged snapshot is replaced anyway, once the checks have reported it.
+    const level = (ofSnapshot ?? replica.state).featureLevel;
     const keys = recipients && keysOf(recipients);
     // Whether the pieces are intact is left to the checks.
     const points = snapshot && {
@@ -91,7 +97,7 @@ async function read({ run, history }: Surveyed, timeline: string): Promise<Found
       snapshot: pointOf(snapshot),
       end: verdict === 'own' ? pointOf(end) : undefined,
     };
-    return { progress: { timeline, floor, keys, ...points }, writer };
+    return { progress: { timeline, floor, keys, level, ...points }, writer };
   } catch (error) {
     if (error instanceof UnknownFormatError) return undefined;
     throw error;

@@ -44,6 +44,8 @@ export interface Summary {
   readonly deletions: readonly Deletion[];
   /** The public keys to which the content is encrypted. Empty: it is not encrypted. */
   readonly recipients: readonly string[];
+  /** Only a snapshot has it, from `SINCE.snapshotLevels` on. */
+  readonly featureLevel?: number;
 }
 
 /**
@@ -58,7 +60,7 @@ const VERSION = '1';
 /** A reader looks no further than this for the end of the header. */
 export const HEADER_BYTES_MAX: number = 256 * 1024;
 
-type Checks<T> = { readonly [K in keyof T]: (value: unknown) => boolean };
+type Checks<T> = { readonly [K in keyof T]-?: (value: unknown) => boolean };
 
 const isCount = (value: unknown): boolean => Number.isSafeInteger(value) && Number(value) >= 0;
 const isText = (value: unknown): boolean => typeof value === 'string';
@@ -86,6 +88,7 @@ const SUMMARY: Checks<Summary> = {
   wallMax: Number.isFinite,
   deletions: (value) => Array.isArray(value) && value.every((one) => !misfit(one, DELETION)),
   recipients: (value) => Array.isArray(value) && value.every(isText),
+  featureLevel: (value) => value === undefined || isCount(value),
 };
 
 /** The first field that is missing, unknown or of another type. */

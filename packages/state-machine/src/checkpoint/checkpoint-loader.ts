@@ -354,14 +354,15 @@ export function readMetaRow(value: Uint8Array): {
   time: number;
   wall: number;
   revision: number;
+  featureLevel: number;
   hash: string;
 } {
   const rows = new RowWriter({ set: () => {} });
   const meta = new MetaRow();
   decodeMeta(meta, rows.open(Table.Meta, '', value));
   const hash = hashText((meta.sumA + rows.hasher.a) | 0, (meta.sumB + rows.hasher.b) | 0);
-  const { appliedIndex: last, appliedTerm: term, time, wall, revision } = meta;
-  return { last, term, time, wall, revision, hash };
+  const { appliedIndex: last, appliedTerm: term, time, wall, revision, featureLevel } = meta;
+  return { last, term, time, wall, revision, featureLevel, hash };
 }
 
 function decodeMeta(meta: MetaRow, reader: BinaryReader): void {
