@@ -85,7 +85,7 @@ export async function tryBranches(): Promise<Branch[]> {
   }
   for (const branch of branches) {
     off = branch;
-    branch.neededBy = RELEASES.findLast(
+    branch.neededBy = RELEASES.find(
       ({ version, featureLevel }) =>
         featureLevel < branch.level &&
         branch.reachedBy.has(version) &&
