@@ -49,13 +49,13 @@ describe('the backup continues', () => {
     const restartAll = async () => {
       for (const member of world.members) world.kill(member);
       for (const member of world.members) cluster.start(member);
-      await cluster.run(15_000, true);
+      await cluster.run(10_000);
     };
     await restartAll();
     expect(target.pieces('snapshot')).toHaveLength(1);
     target.failure = FULL;
     world.leader!.replica.finalizeLevel(() => {});
-    await cluster.run(5000, true);
+    await cluster.run(3000);
     // The members must load the new level, and not replay the rise in front of their archivers.
     await restartAll();
     target.failure = undefined;
