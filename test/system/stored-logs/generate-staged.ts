@@ -62,6 +62,13 @@ function storedError(stage: Stage): void {
   stage.write([[redis(`EVAL ${script} 0`)]]);
 }
 
+/** A script stores the length of a queue in which one owner waits twice. */
+function repeatedWaiter(stage: Stage): void {
+  const acquire = (owner: string) => redis(`LOCK ACQUIRE queue ${owner} PX 9000 BLOCK 0`);
+  const script = "redis.call('set','length',table.remove(redis.call('lock','info','queue')))";
+  stage.write([[...['holder', 'twice', 'twice'].map(acquire), redis(`EVAL ${script} 0`)]]);
+}
+
 /** A contender joins an imported node whose sequence numbers have overflowed. */
 function lastNumber(stage: Stage): void {
   const batch = new BinaryWriter(256);
@@ -100,6 +107,7 @@ for (const release of RELEASES) {
   if (level >= 4) forwarding(stage);
   givenBack(stage);
   storedError(stage);
+  repeatedWaiter(stage);
   if (level >= 3) lastNumber(stage);
   if (level >= 8) lateOverwrite(stage);
   const log: StoredLog = { entries, notes, ownEntries: entries.length, rows: replay.rowsDigest() };
