@@ -140,7 +140,7 @@ export class Archiver {
       return false;
     if (snapshot === undefined || end === undefined || isBroken(state.progress!)) return true;
     if (replica.state.appliedIndex <= snapshot.last) return false;
-    // A summary does not tell the lower levels apart, so only `#levelIndex` shows a rise among them.
+    // The lower levels are in no summary, so only `#levelIndex` shows a rise among them.
     if (level < replica.state.featureLevel || snapshot.last < this.#levelIndex) return true;
     if (keys !== state.keys || !(state.continues(end) || state.continues(snapshot))) return true;
     const isUnchanged = replica.state.revision === snapshot.revision;
