@@ -3,8 +3,9 @@ import { expect, it } from 'vitest';
 import { CONSUL_NAMED_HOLDS } from '../../packages/adapter-consul/src/index.ts';
 import { ETCD } from '../../packages/adapter-etcd/src/index.ts';
 import { redisKeyspaces } from '../../packages/adapter-redis/src/index.ts';
+import { stemOfChannel } from '../../packages/adapter-redis/src/state/tenant-names.ts';
 import { ZOOKEEPER_KEYSPACE } from '../../packages/adapter-zookeeper/src/index.ts';
-import { runWhole } from '../../packages/model/src/index.ts';
+import { FEATURE_LEVEL, runWhole } from '../../packages/model/src/index.ts';
 import { encodeBind } from '../../packages/state-machine/src/index.ts';
 import {
   defaultPrefixes,
@@ -19,7 +20,7 @@ import { bridgedMember } from '../support/bridged-member.ts';
 const REDIS = redisKeyspaces[0]!;
 
 async function open() {
-  const member = await bridgedMember(4);
+  const member = await bridgedMember(FEATURE_LEVEL);
   const { state } = member;
   /** Resolves to the error, or to undefined. */
   async function add(name: string, ...more: string[]): Promise<string | undefined> {
@@ -74,9 +75,10 @@ it('a tenant owns the names that Redis lock libraries derive, and no others', as
     tenantsOf(state).named('pay')!.mayRecord('write', REDIS, key);
   const derived = `pay:x pay/x lock:pay:x lock-signal:pay/x lock_pay:x redlock:pay:x mutex:pay:x
     semaphore:pay:x :1:pay:x _tooz_pay:x_lock b'_tooz'_b'pay:x'_lock job-lock:default:pay:x
-    rueidislock:2:pay:x redisson_lock__channel:{pay:x} redisson_lock_queue:pay:{x} pay-channel
+    rueidislock:2:pay:x redisson_lock__channel:{pay:x} redisson_lock_queue:pay:{x}
     {pay:x}:uuid:1:rwlock_timeout:1 pay-channel:x __keyspace@0__:lock:pay:x`.split(/\s+/);
   expect(derived.filter((key) => !owns(key))).toEqual([]);
+  expect(owns(stemOfChannel('pay-channel', FEATURE_LEVEL))).toBe(true);
   const foreign = ['pay', 'payx:1', 'lock:shop:pay:x', 'x:pay:x', 'shop:{pay:x}', 'job-lock:pay:x'];
   expect(foreign.filter(owns)).toEqual([]);
   for (const name of ['lock', 'mutex', 'zookeeper', 'root', 'lock_x', 'redisson_x', 'job-lock']) {

@@ -25,7 +25,7 @@ it('every command that prints results takes -o table|json and --json', () => {
       );
     });
   expect(without.map(pathOf).sort()).toEqual(
-    ['completion', 'demo', 'elect', 'fence sql', 'lock', 'probe', 'serve'].map(
+    ['completion', 'demo', 'elect', 'fence sql', 'lock', 'probe', 'schedule', 'serve'].map(
       (name) => `lockstep ${name}`,
     ),
   );

@@ -1,7 +1,7 @@
 // The Python client with servers that its own tests cannot start or look into.
 import { Credentials } from '@lockstep/listener';
 import { afterAll, describe, expect, it, onTestFinished, vi } from 'vitest';
-import { useMember } from '../../../packages/client/test/harness.ts';
+import { useMember, withoutSharedLeases } from '../../../packages/client/test/harness.ts';
 import { TestAuthority } from '../../support/certificates.ts';
 import { PYTHON, pythonWithClient } from '../../support/python-client.ts';
 import { ROOT, run } from '../../support/tarballs.ts';
@@ -51,7 +51,6 @@ with lockstep.connect(sys.argv[1], tls=tls, timeout=60).lock("job"):
 
 describe.runIf(testsWithFile(PYTHON))('the Python client', () => {
   const member = useMember();
-  const older = useMember(undefined, 6);
   const secured = useMember(() => ({
     credentials: new Credentials({ certFile, keyFile, trustedCaFile: authority.ca, log() {} }),
   }));
@@ -63,8 +62,11 @@ describe.runIf(testsWithFile(PYTHON))('the Python client', () => {
     expect([commits.mock.calls.length, renewals.mock.calls.length]).toEqual([2 * 10 + 2, 0]);
   });
 
-  it('shares no lease at the feature level of 0.6.0', async () => {
-    expect(await python(COUNT_TO_EIGHT, older.address)).toBe('True\n[False]\n');
+  describe('with a server that cannot share leases', () => {
+    withoutSharedLeases();
+    it('shares none', async () => {
+      expect(await python(COUNT_TO_EIGHT, member.address)).toBe('True\n[False]\n');
+    });
   });
 
   it.runIf(ETCD)('works with etcd, which has no pipeline', async () => {
