@@ -114,7 +114,7 @@ func (j *scheduledJob) run() error {
 			return err
 		}
 		if step := j.rules.step(record, nowMs(), j.isNew); step.isWait {
-			if j.isNew = false; record.After > nowMs()+skewMsMax {
+			if record.After > nowMs()+skewMsMax {
 				j.warn("The job is recorded as done until a future time, so a clock is or was wrong. Once it is right, delete the key",
 					"key", j.key, "until", time.UnixMilli(record.After).UTC())
 			}
@@ -165,7 +165,15 @@ func (j *scheduledJob) read(ctx context.Context) (*jobRecord, error) {
 		return nil, err
 	}
 	j.revision = entry.Revision
-	return recordOf(entry)
+	record, err := recordOf(entry)
+	if err == nil {
+		j.see(record)
+	}
+	return record, err
+}
+
+func (j *scheduledJob) see(record *jobRecord) {
+	j.isNew = j.isNew && record.Schedule != j.rules.schedule
 }
 
 // write returns false if someone else has changed the record. The context ends only its repetitions.
@@ -183,6 +191,7 @@ func (j *scheduledJob) write(ctx context.Context, record *jobRecord) (isWritten 
 		}
 		if isWritten = err == nil; isWritten {
 			j.revision = revision
+			j.see(record)
 		}
 		return err
 	})

@@ -71,7 +71,7 @@ func recordOf(entry *Entry) (*jobRecord, error) {
 	return &record, nil
 }
 
-// step takes isNew until this instance has waited once: only then does its schedule replace another.
+// step takes isNew until the record has had this instance's schedule. Until then, it replaces another.
 func (j jobRules) step(record *jobRecord, now int64, isNew bool) jobStep {
 	if record == nil {
 		return jobStep{write: j.settled(jobRecord{}, now)}

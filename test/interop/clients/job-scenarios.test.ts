@@ -185,6 +185,17 @@ describe.each(RECIPE_LANGUAGES)('a job in $language', ({ command }) => {
     expect(await call.turns()).toEqual([]);
   });
 
+  it('goes on catching up when an instance with another schedule joins', async () => {
+    await plant(LAST - 3 * DAY);
+    const call = await start({ missed: 'all' });
+    await reach(call.turns, [{ subject: LAST - 2 * DAY }]);
+    const inHalfAYear = ((new Date().getUTCMonth() + 6) % 12) + 1;
+    await start({ cron: `0 0 1 ${inHalfAYear} *` });
+    await queued(2, lock());
+    await call.end();
+    await reach(call.turns, [{ subject: LAST - 2 * DAY }, { subject: LAST - DAY }]);
+  });
+
   it.each(TIMES)('follows %j in %s from %s', async (cron, timeZone, from, times) => {
     await plant(Date.parse(`${from}Z`), { schedule: 'another' });
     const options = { cron, timeZone, missed: 'all', endings: returns(times.length - 1) } as const;

@@ -57,7 +57,7 @@ function settled({ schedule }: Job, record: JobRecord | undefined, after: number
   return { ...record, schedule: schedule.text, after, next: schedule.next(after) };
 }
 
-/** `isNew` until this instance has waited once: only then does its schedule replace another. */
+/** `isNew` until the record has had this instance's schedule. Until then, it replaces another. */
 export function stepOf(job: Job, record: JobRecord | undefined, now: number, isNew: boolean): Step {
   const settle = (after: number): Step => ({ kind: 'write', record: settled(job, record, after) });
   if (record === undefined) return settle(now);

@@ -56,7 +56,6 @@ export class ScheduledJob {
       const record = await this.#read(stop);
       const step = stepOf(this.#job, record, Date.now(), this.#isNew);
       if (step.kind === 'wait') {
-        this.#isNew = false;
         if (record!.after > Date.now() + SKEW_MS_MAX) this.#warnOfClock(record!.after);
         await waitFor(Math.min(step.until - Date.now(), SLEEP_MS_MAX), stop);
         continue;
@@ -117,7 +116,12 @@ export class ScheduledJob {
     const host = this.#host;
     const entry = await persist(host, signal, () => host.keys.entry(this.#key, { signal }));
     this.#revision = entry?.revision ?? 0;
-    return entry === null ? undefined : recordOf(entry);
+    return entry === null ? undefined : this.#seen(recordOf(entry));
+  }
+
+  #seen(record: JobRecord): JobRecord {
+    if (record.schedule === this.#job.schedule.text) this.#isNew = false;
+    return record;
   }
 
   /** Returns false if someone else has changed the record. */
@@ -133,6 +137,7 @@ export class ScheduledJob {
         if (found?.value.toString() !== text) return false;
         this.#revision = found.revision;
       }
+      this.#seen(record);
       return true;
     });
   }

@@ -48,7 +48,6 @@ class Job:
         if not isinstance(step := self._rules.step(record, now(), self._is_new), Wait):
             async with host.hold(self._lock, host.stop, is_brief=True) as hold:
                 return await self._act(hold)
-        self._is_new = False
         if record["after"] > now() + SKEW_MS_MAX:
             host.warn(
                 f"is recorded as done until {datetime_of(record['after'])}, so a clock is or was "
@@ -93,7 +92,11 @@ class Job:
     async def _read(self, stop: Latch) -> Record:
         entry = await self._host.read(partial(read_entry, self._key), stop)
         self._revision = entry.revision if entry else 0
-        return record_of(entry) if entry else {}
+        return self._seen(record_of(entry)) if entry else {}
+
+    def _seen(self, record: Record) -> Record:
+        self._is_new = self._is_new and not self._rules.has_own_schedule(record)
+        return record
 
     async def _write(self, record: Record, stop: Latch) -> None:
         """Raises `Stopped` if someone else has changed the record."""
@@ -110,3 +113,4 @@ class Job:
                 raise Stopped from None
 
         self._revision = await host.persist(write, stop)
+        self._seen(record)

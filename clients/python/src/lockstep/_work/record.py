@@ -52,10 +52,13 @@ class Rules:
         self._schedule, self._missed, self._attempts = schedule, missed, attempts
         self._backoff = seconds("backoff", backoff, 0)
 
+    def has_own_schedule(self, record: Record) -> bool:
+        return record.get("schedule") == self._schedule.text
+
     def step(self, record: Record, now: int, is_new: bool) -> Wait | Start | Record:
         """Returns what to do, or the record to write. A missing record is empty.
 
-        `is_new` until this instance has waited once: only then does its schedule replace another.
+        `is_new` until the record has had this instance's schedule. Until then, it replaces another.
         """
         if not record:
             return self._settled(record, now)
@@ -67,7 +70,7 @@ class Rules:
                 return Start(run["due"])
             return finished(record, run | {"outcome": "abandoned", "endedAt": now})
         # The new schedule has missed nothing while the old one was kept.
-        if is_new and record.get("schedule") != self._schedule.text:
+        if is_new and not self.has_own_schedule(record):
             return self._settled(record, max(record["after"], min(now, record["next"] - 1)))
         if (first := self._schedule.next(record["after"])) > now:
             return Wait(first)

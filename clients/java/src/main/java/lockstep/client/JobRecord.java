@@ -46,7 +46,11 @@ record JobRecord(JobOptions job, JsonObject json) {
     return json.has("run") ? json.getAsJsonObject("run").get(field).getAsLong() : 0;
   }
 
-  /** {@code isNew} until this instance has waited once: only then does its schedule replace another. */
+  boolean hasOwnSchedule() {
+    return Json.text(json, "schedule").equals(job.schedule);
+  }
+
+  /** {@code isNew} until the record has had this instance's schedule. Until then, it replaces another. */
   Step step(long now, boolean isNew) {
     if (json.isEmpty()) return new Store(settled(now));
     if (json.get("run") instanceof JsonObject run) {
@@ -55,7 +59,7 @@ record JobRecord(JobOptions job, JsonObject json) {
       }
       return ofRun("attempt") - ofRun("failures") < INTERRUPTIONS_MAX ? new Start(ofRun("due"), 0) : new Store(ended("abandoned", 0, now));
     }
-    if (isNew && !Json.text(json, "schedule").equals(job.schedule)) {
+    if (isNew && !hasOwnSchedule()) {
       // The new schedule has missed nothing while the old one was kept.
       return new Store(settled(Math.max(after(), Math.min(now, json.get("next").getAsLong() - 1))));
     }

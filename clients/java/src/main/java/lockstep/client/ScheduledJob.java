@@ -31,7 +31,6 @@ final class ScheduledJob {
     while (true) {
       var record = read(recipe.stop);
       if (record.step(currentTimeMillis(), isNew) instanceof JobRecord.Wait wait) {
-        isNew = false;
         if (record.after() > currentTimeMillis() + SKEW_MILLIS_MAX) {
           recipe.warn("is recorded as done until " + Instant.ofEpochMilli(record.after())
               + ", so a clock is or was wrong. Once it is right, delete the key " + Report.quoted(key), null);
@@ -70,13 +69,18 @@ final class ScheduledJob {
   private JobRecord read(Signal signal) throws InterruptedException {
     var entry = recipe.persistUntil(signal, () -> recipe.client.entry(key));
     revision = entry.map(Entry::revision).orElse(0L);
-    return entry.map(found -> JobRecord.of(job, found)).orElse(JobRecord.missing(job));
+    return entry.map(found -> seen(JobRecord.of(job, found))).orElse(JobRecord.missing(job));
+  }
+
+  private JobRecord seen(JobRecord record) {
+    if (record.hasOwnSchedule()) isNew = false;
+    return record;
   }
 
   /** Returns false if someone else has changed the record. */
   private boolean write(Signal signal, JobRecord record) throws InterruptedException {
     var text = record.json().toString();
-    return recipe.persist(signal, () -> {
+    boolean isWritten = recipe.persist(signal, () -> {
       try {
         revision = recipe.client.putIf(key, text, revision);
         return true;
@@ -87,5 +91,7 @@ final class ScheduledJob {
         return written.isPresent();
       }
     });
+    if (isWritten) seen(record);
+    return isWritten;
   }
 }
