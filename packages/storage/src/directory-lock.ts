@@ -4,10 +4,11 @@
 // LevelDB's lock in `lock/` also reaches other containers. But it is a POSIX record lock, which a
 // process loses when it closes any descriptor of that file. A copy of the directory does that, and
 // so does a second attempt to lock it. The *claim* survives both, but on Linux it covers one
-// network namespace. It is taken first, so a refused attempt opens no file.
+// network namespace. It is taken first, so a refused attempt opens no file. Where a sandbox forbids
+// Unix sockets, the claim covers only this thread.
 import { once } from 'node:events';
 import { closeSync, constants, fstatSync, mkdirSync, openSync, unlink } from 'node:fs';
-import { createServer } from 'node:net';
+import { createServer, type Server } from 'node:net';
 import { join } from 'node:path';
 import type { Done, FileError } from '@lockstep/model';
 import { openLevel } from './level-checkpoint-directory.ts';
@@ -18,6 +19,22 @@ const O_EXLOCK = 0x20;
 /** Some versions of Node.js pad a shorter name, and others do not. */
 const SOCKET_NAME_BYTES = 108;
 const BUSY = ['EBUSY', 'EADDRINUSE', 'EAGAIN'];
+const FORBIDDEN = ['EAFNOSUPPORT', 'EACCES', 'EPERM'];
+
+const claimedInThread = new Set<string>();
+
+/** Keeps the name until the socket is closed. */
+async function bind(socket: Server, name: string): Promise<void> {
+  try {
+    // Workers of node:cluster would otherwise share the socket.
+    await once(socket.listen({ path: name, exclusive: true }), 'listening');
+  } catch (error) {
+    if (!FORBIDDEN.includes((error as FileError).code)) throw error;
+    if (claimedInThread.has(name)) throw Object.assign(new Error('claimed'), { code: 'EBUSY' });
+    claimedInThread.add(name);
+    socket.once('close', () => claimedInThread.delete(name));
+  }
+}
 
 /** Returns the function that ends the claim. Other systems have only LevelDB's lock. */
 async function claim(path: string): Promise<() => void> {
@@ -33,9 +50,7 @@ async function claim(path: string): Promise<() => void> {
   socket.once('close', () => closeSync(directory));
   try {
     const { dev, ino } = fstatSync(directory, { bigint: true });
-    const name = `\0lockstep-directory-${dev}-${ino}`.padEnd(SOCKET_NAME_BYTES, '.');
-    // Workers of node:cluster would otherwise share the socket.
-    await once(socket.listen({ path: name, exclusive: true }), 'listening');
+    await bind(socket, `\0lockstep-directory-${dev}-${ino}`.padEnd(SOCKET_NAME_BYTES, '.'));
   } catch (error) {
     socket.close();
     throw error;

@@ -1,8 +1,9 @@
 import { spawnSync } from 'node:child_process';
 import { cpSync, readdirSync, statSync } from 'node:fs';
+import { Server } from 'node:net';
 import { join, relative } from 'node:path';
 import { promisify } from 'node:util';
-import { expect, it, onTestFinished } from 'vitest';
+import { expect, it, onTestFinished, vi } from 'vitest';
 import { lockDirectory } from '../src/directory-lock.ts';
 import { temporaryDirectory } from './disk-fixtures.ts';
 
@@ -37,3 +38,23 @@ it.each<[string, (path: string) => unknown]>([
   expect(lockInAnotherProcess(path)).toBe('locked');
   await promisify(await lock(path))();
 });
+
+// systemd's RestrictAddressFamilies gives the first error, and AppArmor or seccomp the others.
+it.each(['EAFNOSUPPORT', 'EACCES', 'EPERM'])(
+  'locks where a sandbox refuses Unix sockets with %s',
+  { timeout: 60_000 },
+  async (code) => {
+    const root = await temporaryDirectory();
+    onTestFinished(root.dispose);
+    const listen = vi.spyOn(Server.prototype, 'listen').mockImplementation(function (this: Server) {
+      process.nextTick(() => this.emit('error', Object.assign(new Error(code), { code })));
+      return this;
+    });
+    onTestFinished(() => listen.mockRestore());
+    const release = await lock(root.path);
+    await refused(root.path);
+    expect(lockInAnotherProcess(root.path)).toBe(`${root.path} is in use by another process`);
+    await promisify(release)();
+    await promisify(await lock(root.path))();
+  },
+);
