@@ -56,6 +56,18 @@ describe.runIf(existsSync(HELM) || testsWith('helm'))('the chart', () => {
     expect(args).toContain('--initial-auth=false');
   });
 
+  it('gives the members four-letter words, with their usual session timeouts', () => {
+    const [{ metadata, spec }] = podsOf(render('--set', 'zookeeperWords={srvr,stat}'));
+    const [{ args, volumeMounts }] = spec.containers;
+    const { name, downwardAPI } = spec.volumes.find((one) => one.downwardAPI);
+    const [{ path, fieldRef }] = downwardAPI.items;
+    const { mountPath } = volumeMounts.find((one) => one.name === name);
+    expect(args).toContain(`--zoo-cfg=${mountPath}/${path}`);
+    expect(metadata.annotations[fieldRef.fieldPath.split("'")[1]]).toBe(
+      'tickTime=2000\n4lw.commands.whitelist=srvr,stat\n',
+    );
+  });
+
   it('guards a rollback to the first revision, and takes a date as the tag', () => {
     const objects = render('--set-json=image.tag=20261230');
     const { metadata, spec } = objects.find(

@@ -39,6 +39,10 @@ spec:
       {{ include "lockstep.labels" (list $ .Values.podLabels) }}
       {{- /* Members that wait to form a cluster need a restart to wait for a restore instead. */}}
       {{- $annotations := dict "lockstep/bootstrap" (toString .Values.bootstrap) "kubectl.kubernetes.io/default-container" "lockstep" }}
+      {{- /* As an annotation, a changed file restarts the members. Without tickTime, it would lengthen sessions. */}}
+      {{- with .Values.zookeeperWords }}
+      {{- $_ := set $annotations "lockstep/zoo-cfg" (printf "tickTime=2000\n4lw.commands.whitelist=%s\n" (join "," .)) }}
+      {{- end }}
       annotations: {{ merge $annotations .Values.podAnnotations | toJson }}
     spec:
       {{- include "lockstep.pod" . | nindent 6 }}
@@ -106,6 +110,9 @@ spec:
             {{- if $tls.existingSecret }}
             {{- $_ := set $flags "peer-cert-allowed-hostname" (print $name ".$(NAMESPACE).svc") }}
             {{- end }}
+            {{- if .Values.zookeeperWords }}
+            {{- $_ := set $flags "zoo-cfg" "/etc/zookeeper/zoo.cfg" }}
+            {{- end }}
             {{- range $flag, $value := .Values.settings }}
             {{- if or (hasKey $fixed $flag) (regexMatch "^(initial-cluster(-state)?|manual-bootstrap)$" $flag) }}
             {{- fail (print "the chart sets " $flag " itself; remove it from settings") }}
@@ -152,6 +159,9 @@ spec:
             - { name: tmp, mountPath: /tmp }
             - { name: scripts, mountPath: /scripts, readOnly: true }
             - { name: member, mountPath: /etc/member, readOnly: true }
+            {{- if .Values.zookeeperWords }}
+            - { name: zoo-cfg, mountPath: /etc/zookeeper, readOnly: true }
+            {{- end }}
             {{- if $backup.existingClaim }}
             - { name: backup, mountPath: /mnt/backup }
             {{- end }}
@@ -178,6 +188,12 @@ spec:
                   items: [{ key: admin-token, path: admin-token }]
         {{- else }}
         - { name: member, secret: { secretName: {{ $name }}-member, defaultMode: 288 } }
+        {{- end }}
+        {{- if .Values.zookeeperWords }}
+        - name: zoo-cfg
+          downwardAPI:
+            items:
+              - { path: zoo.cfg, fieldRef: { fieldPath: "metadata.annotations['lockstep/zoo-cfg']" } }
         {{- end }}
         {{- with $backup.existingClaim }}
         - { name: backup, persistentVolumeClaim: { claimName: {{ quote . }} } }
