@@ -149,9 +149,10 @@ export const DAMAGE_SCENARIOS: readonly Scenario[] = [
     ],
     violates: 'leaderCompleteness',
     play() {
-      const cluster = new Replicas();
+      // With three voters, a read index also covers the entries of the leader's durable notices.
+      const [cluster, D, E] = [new Replicas(5), 4, 5];
       const end = cluster.endOfLog(B);
-      cluster.connect(A, B);
+      cluster.connect(A, B, D);
       cluster.holds = ({ kind }) => kind === 'append-response';
       cluster.write(A, 'first');
       cluster.kill(B);
@@ -161,7 +162,7 @@ export const DAMAGE_SCENARIOS: readonly Scenario[] = [
       cluster.release('append-response');
       cluster.kill(A);
       cluster.holds = () => false;
-      cluster.connect(B, C);
+      cluster.connect(B, C, E);
       cluster.campaign(C);
     },
   },
