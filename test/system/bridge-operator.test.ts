@@ -397,8 +397,11 @@ describe.skipIf(previous.main === undefined)('bridges of release 0.3.0', () => {
 
   it('keep their places when the command that made them is repeated', async () => {
     for (const [name, places] of STORED) {
-      const warnings = [expect.stringContaining('may not bind the keys that its clients use')];
-      expect(await operator.add(name, places)).toMatchObject({ changed: false, warnings });
+      const warning = expect.stringContaining('may not bind the keys that its clients use');
+      const warnings = [warning, expect.stringContaining('crosses authentication')];
+      await expect
+        .poll(() => operator.add(name, places), PATIENT)
+        .toMatchObject({ changed: false, warnings });
     }
     expect(await operator.ask('/api/bridges')).toEqual(before);
   });

@@ -107,7 +107,10 @@ const mutants: Record<string, Mutant> = {
     caught: /LinearizableRead/,
     defects: {
       adapter: (replica) => {
-        replica.readIndex = (waiter) => waiter.reached({ clusterMs: 0, wallMs: 0 });
+        // A connection that waits for its member to join cannot be called back at once.
+        const readIndex = replica.readIndex.bind(replica);
+        replica.readIndex = (waiter) =>
+          replica.joined ? waiter.reached({ clusterMs: 0, wallMs: 0 }) : readIndex(waiter);
         return replica;
       },
     },
