@@ -15,8 +15,8 @@ export function refuseIncomplete(path: string): void {
   if (names.includes('identity.json')) return;
   if (names.includes(RESTORE_MARKER)) throw new LockstepError('RESTORE_UNFINISHED', path);
   const data = names
-    .filter((name) => /^(checkpoints|wal(-[0-9a-f]{16})?)$/.test(name))
+    .filter((name) => /^(images|wal(-[0-9a-f]{16})?)$/.test(name))
     .flatMap((folder) => namesIn(join(path, folder)).map((name) => `${folder}/${name}`))
-    .find((name) => /\/(checkpoint-\d+|\d+\.wal)$/.test(name));
+    .find((name) => /\/(image-\d+|\d+\.wal)$/.test(name));
   if (data !== undefined) throw new LockstepError('IDENTITY_MISSING', path, data);
 }
