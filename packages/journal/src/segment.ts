@@ -40,8 +40,10 @@ export const summaryOf = (records: Buffer, contents: Contents): Summary => ({
 });
 
 /** What follows the records in a finished file. */
-export function encodeSummary({ index, ...rest }: Summary): Buffer {
-  const line = `${JSON.stringify({ ...rest, bounds: index.bounds })}\n`;
+export function encodeSummary(summary: Summary): Buffer {
+  const { index } = summary;
+  // A rest object would share V8's shape with `Run`, and deoptimize all of apply.
+  const line = `${JSON.stringify({ ...summary, index: undefined, bounds: index.bounds })}\n`;
   const bytes = Buffer.concat([Buffer.from(line), index.filter, Buffer.alloc(TRAILER_BYTES)]);
   const length = bytes.length - TRAILER_BYTES;
   bytes.writeUInt32LE(length, length);
