@@ -107,7 +107,7 @@ describe('lockstep config', () => {
 });
 
 it('a mistake in zoo.cfg stops a first start, but not a restart', async ({ onTestFinished }) => {
-  const zooCfg = file('');
+  const zooCfg = file('tickTime=2000');
   const cluster = await Cluster.start(1, ['--zoo-cfg', zooCfg]);
   onTestFinished(() => cluster.stop());
   const member = cluster.members[0]!;
