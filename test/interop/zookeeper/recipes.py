@@ -49,7 +49,7 @@ def basics(zk):
     assert [name[-10:] for name in names] == ["0000000001", "0000000002", "0000000003"], names
     assert sorted(zk.get_children(ROOT + "/a"))[0] == "b"
     zk.sync(ROOT)
-    assert zk.server_version() >= (3, 4), zk.server_version()
+    assert zk.command(b"srvr").startswith("Zookeeper version: 3."), zk.command(b"srvr")
     passed("basics")
 
 
