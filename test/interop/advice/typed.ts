@@ -28,6 +28,8 @@ export const TYPED = ({ at, port }: Terminal): string[] => [
   `redis-cli -p ${port(PLAIN.redis)} SET order:7 me NX PX 30000 FENCE`,
   `redis-cli -p ${port(PLAIN.redis)} LOCK INFO order:7`,
   'lockstep history',
+  'lockstep jobs',
+  'lockstep groups',
   'lockstep track secrets/',
   'lockstep put secrets/a leaked',
   'lockstep erase secrets/ --yes',
@@ -80,5 +82,6 @@ export const NOT_RUN: Readonly<Record<string, string>> = {
     "It needs the key's revision. The tests of plain keys run it as printed.",
   'etcdctl make-mirror': 'The message names it without arguments, and it never ends.',
   'etcdctl downgrade enable': 'No advice: it says where the value of an option comes from.',
+  'lockstep schedule': "No advice: it begins that command's own messages.",
   'consul lock -n': 'No advice: it names a client that a bridge refuses.',
 };
