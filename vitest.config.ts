@@ -1,14 +1,9 @@
 import { availableParallelism } from 'node:os';
-import { setFlagsFromString } from 'node:v8';
 import { defineConfig, type TestUserConfig } from 'vitest/config';
 import { failureReporter } from './scripts/nx/failures.js';
 import { fromBuild } from './test/support/from-build.ts';
 import { SpreadingSequencer } from './test/support/sequencer.ts';
 import { filesOf } from './test/support/suites.ts';
-import { COLLECT_LESS, OPTIMIZE_LATER } from './test/support/v8-flags.ts';
-
-// Worker threads take V8's flags from their process.
-for (const flag of [...OPTIMIZE_LATER, ...COLLECT_LESS]) setFlagsFromString(flag);
 
 const isOneProject = process.argv.filter((word) => word.startsWith('--project')).length === 1;
 /** Long runs measure times, so their projects do not run side by side. */
@@ -53,7 +48,7 @@ const computing: TestUserConfig = {
 const processes = (alone: number): TestUserConfig => ({
   pool: 'forks',
   // Otherwise every file's process optimizes the WebAssembly of `fetch` again.
-  execArgv: ['--liftoff-only', ...OPTIMIZE_LATER],
+  execArgv: ['--liftoff-only'],
   maxWorkers: isPooled ? Math.min(3 * availableParallelism(), 8) : alone,
   sequence: { groupOrder: isPooled ? 1 : alone },
   globalSetup: ['test/support/command-setup.ts'],

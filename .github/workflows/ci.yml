@@ -18,7 +18,7 @@ jobs:
     timeout-minutes: 60
     # .ci/install-clients needs root on Debian 12. Some tests mount disks and create namespaces.
     container:
-      image: node:20-bookworm
+      image: node:26-bookworm
       options: --init --privileged --shm-size=2g
     env:
       LANG: C.UTF-8
@@ -30,8 +30,11 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-go@v6
         with:
-          go-version: "1.26.8"
+          go-version: "1.27"
           cache: false
+      - uses: stCarolas/setup-maven@v5
+        with:
+          maven-version: 3.10.3
       - uses: mamba-org/setup-micromamba@v2
         with:
           init-shell: none
@@ -39,6 +42,7 @@ jobs:
         run: |
           git config --system --add safe.directory "$GITHUB_WORKSPACE"
           apt-get update -q
-          apt-get install -y -q --no-install-recommends iproute2 python3-dev python3-venv
-          npm install --global npm@11
+          apt-get install -y -q --no-install-recommends iproute2
+          micromamba create -q -y -p /opt/languages -c conda-forge python=3.15 pip openjdk=25
+          echo /opt/languages/bin >>"$GITHUB_PATH"
       - run: .ci/run

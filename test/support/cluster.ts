@@ -6,17 +6,13 @@ import { fileURLToPath } from 'node:url';
 import type { ClusterStatus, LockTable, MemberStatus } from '../../packages/admin/src/index.ts';
 import { freePorts } from './ports.ts';
 import { memberEnvironment, spawnTied } from './processes.ts';
-import { isLong } from './rounds.ts';
 import { tally } from './tally.ts';
 import { until } from './until.ts';
 
 const built = (path: string): string => fileURLToPath(new URL(path, import.meta.url));
 
 /** This build's command. */
-export const MAIN =
-  process.versions.v8.startsWith('11.') && !isLong
-    ? built('./lockstep.js')
-    : built('../../apps/lockstep/dist/main.js');
+export const MAIN = built('../../apps/lockstep/dist/main.js');
 
 /** What members run: this build, or the `main.js` of another that LOCKSTEP_SERVER names. */
 export const SERVER: string = process.env.LOCKSTEP_SERVER ?? MAIN;

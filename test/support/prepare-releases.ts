@@ -1,12 +1,10 @@
 // Builds the releases that the tests of `.ci/run` start, and bundles their commands as this one is.
 // Otherwise several test files would build the same release at the same time. A test that starts
 // another release builds it by itself.
-import { copyFileSync, existsSync, mkdirSync, writeFileSync } from 'node:fs';
+import { copyFileSync, existsSync, mkdirSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { bundle } from '../../scripts/bundle.js';
 import { bundledMain, PREVIOUS, previousBuild, RELEASES } from './previous-build.ts';
-
-const here = (path: string): string => join(import.meta.dirname, path);
 
 /** Gives a release's main.js the exports of today's run.js. */
 const asEntry = (source: string): string =>
@@ -26,9 +24,5 @@ for (const release of RELEASES.filter(({ version }) => STARTED.includes(version)
   await bundle(existsSync(run) ? run : main, join(directory, 'bundle'), (path, source) =>
     path === main ? asEntry(source) : source,
   );
-  copyFileSync(here('../../apps/lockstep/dist/main.js'), join(directory, 'loader.js'));
-  copyFileSync(here('optimize-later.js'), join(directory, 'optimize-later.js'));
-  const later = "if (process.argv[2] === 'serve') await import('./optimize-later.js');";
-  const isV8Eleven = process.versions.v8.startsWith('11.');
-  writeFileSync(bundled, `await import('./loader.js');\n${isV8Eleven ? later : ''}`);
+  copyFileSync(join(import.meta.dirname, '../../apps/lockstep/dist/main.js'), bundled);
 }

@@ -198,8 +198,8 @@ export const LONGEST: readonly string[] = inTest(
   'interop/redis',
 );
 
-/** Files and folders that `.ci/run` repeats on the newest Node.js, because it may differ there. */
-export const ON_NEWEST_NODE: readonly string[] = [
+/** Files and folders that `.ci/run` repeats on Node.js 20, because it may differ there. */
+export const ON_OLDEST_NODE: readonly string[] = [
   // The summary compares its digests.
   'tools/simulator/test/drawn-seeds.test.ts',
   // Sockets, TLS and HTTP/2
@@ -213,6 +213,7 @@ export const ON_NEWEST_NODE: readonly string[] = [
   // V8's flags. A member moves to a larger heap in a worker thread on Node.js 20, later by `execve`.
   'apps/lockstep/test/compile-early.test.ts',
   ...inTest('system/four-protocols', 'system/piped-settings', 'system/shutdown', 'system/signals'),
+  ...inTest('system/bundle', 'system/node-20'),
 ];
 
 /** Their clients have time limits under heavy load, so `.ci/long busy-clients` runs them one at a time. */

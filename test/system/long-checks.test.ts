@@ -19,18 +19,17 @@ beforeEach(() => {
   cpSync(new URL('../../.ci/long', import.meta.url), join(cwd, '.ci/long'));
   mkdirSync(join(cwd, 'tools/mutants/dist'), { recursive: true });
   writeFileSync(join(cwd, 'tools/mutants/dist/main.js'), PART);
-  writeFileSync(join(cwd, 'package.json'), '{ "type": "module" }');
-  writeFileSync(join(cwd, '.ci/install-clients'), 'echo installs');
-  writeFileSync(join(cwd, `build-${process.version}`), '');
+  writeFileSync(join(cwd, 'package.json'), '{ "scripts": { "build": "echo builds" } }');
+  mkdirSync(join(cwd, 'node_modules'));
 });
 
 it.each([0, 1, 3, 137])("ends with its part's exit code %i", (code) => {
   expect(long(['mutants'], { EXITS: `${code}` }).status).toBe(code);
 });
 
-it('installs once for all parts, and is short only with --short', () => {
-  expect(long(['--short', 'mutants']).stdout).toMatch(/^installs$[\s\S]*^with --known$/m);
+it('builds once for all parts, and is short only with --short', () => {
+  expect(long(['--short', 'mutants']).stdout).toMatch(/^builds$[\s\S]*^with --known$/m);
   const { stdout, status } = long(['mutants']);
   expect(status).toBe(0);
-  expect(stdout).not.toMatch(/installs|--known/);
+  expect(stdout).not.toMatch(/builds|--known/);
 });
