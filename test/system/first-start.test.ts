@@ -4,6 +4,7 @@ import { join } from 'node:path';
 import { FEATURE_LEVEL } from '@lockstep/state-machine';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { AUTH, HEALTH, MAINTENANCE, WATCH } from '../../packages/adapter-etcd/src/wire/api.ts';
+import { operatorAt } from '../support/bridge-operator.ts';
 import { BIN, Member } from '../support/cluster.ts';
 import { temporaryDirectory } from '../support/directories.ts';
 import { Etcd, Watch } from '../support/etcd.ts';
@@ -86,6 +87,12 @@ describe('a new cluster', () => {
       n3,
       `n3 supports feature level ${RELEASES.at(-1)!.featureLevel}, the cluster is at ${FEATURE_LEVEL}: upgrade it`,
     );
+    const { alarm, doctor } = operatorAt(n1);
+    const cause = `n3 supports feature level ${RELEASES.at(-1)!.featureLevel}, the cluster is at`;
+    await until(async () => (await alarm('member-down'))?.reason.includes(cause) === true, 30_000);
+    expect((await doctor())('member-down')).toMatchObject([
+      { member: 'n3', reason: expect.stringContaining(cause), remedy: 'Upgrade it.' },
+    ]);
     await n3.stop('SIGTERM');
     n3.main = BIN;
     await started(n3);

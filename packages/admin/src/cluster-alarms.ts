@@ -78,13 +78,19 @@ function memberAlarms({ id, name, reachable, lag = 0 }: MemberView, facts: Clust
     const remedy = 'Wait if it has just started. Otherwise check its disk, CPU and network.';
     return [{ id: 'member-behind', ...about, reason, remedy, command: 'lockstep status' }];
   }
+  const error = facts.connectionError(id);
+  const refusal = levelRefusalIn(error);
+  if (refusal !== undefined) {
+    const reason = `${name} runs, but cannot connect: ${refusal.cause}.`;
+    const { remedy } = refusal;
+    return [{ id: 'member-down', ...about, reason, remedy, command: 'lockstep status' }];
+  }
   if (!hasStarted(record) && !facts.status.configuration.voters.includes(id)) {
     const reason = `The member at ${record.peerAddress} was added but has never started.`;
     const remedy = 'Start it with --initial-cluster-state existing, or remove it.';
     const command = `lockstep member remove ${record.etcdId.toString(16)}`;
     return [{ id: 'member-not-started', ...about, reason, remedy, command }];
   }
-  const error = facts.connectionError(id);
   const reason = `${name} is unreachable at ${record.peerAddress}${error ? ` (${error})` : ''}.`;
   const ifDown = hasStarted(record)
     ? 'If its data is lost, replace it (docs/operations/membership.md).'
@@ -93,6 +99,15 @@ function memberAlarms({ id, name, reachable, lag = 0 }: MemberView, facts: Clust
       '(docs/operations/recovery.md).';
   const remedy = `Start ${name}, or check the network to its peer port. ${ifDown}`;
   return [{ id: 'member-down', ...about, reason, remedy, command: 'lockstep status' }];
+}
+
+/** Splits the text of `levelRefusal`. If the peer has refused, its next step may be cut short. */
+function levelRefusalIn(error = ''): { cause: string; remedy: string } | undefined {
+  const [, isOwn, cause, step = ''] =
+    /^(refused: )?([^:]+ feature level \d[^:]+): (.+)/.exec(error) ?? [];
+  if (cause === undefined) return undefined;
+  const remedy = isOwn ? step[0]!.toUpperCase() + step.slice(1) : 'See docs/operations/upgrade.md';
+  return { cause, remedy: `${remedy}.` };
 }
 
 function spaceAlarms(state: StateView): Alarm[] {

@@ -66,6 +66,8 @@ const DIAL_PATIENCE_MS = 1000;
 /** How a handshake ends when the peer is still starting, or both sides connected at once. */
 const HARMLESS =
   /disconnected \(1006\)$|ECONNRESET|EPIPE|already has an outgoing connection|newer connection is/;
+/** Refusals that every further attempt will meet too. They count as failed connections. */
+const NEEDS_OPERATOR = /check addresses$| feature level \d/;
 
 export interface MeshOptions {
   /** `host:port` to listen on; port 0 picks a free one. */
@@ -417,7 +419,7 @@ class WebSocketMesh implements Mesh {
       roundTrip: (member, seconds) => this.#options.traffic?.roundTrip(member, seconds),
       closed: (connection, reason) => {
         if (this.#shaking.delete(connection)) shaken();
-        if (peer?.address && channel === 'control' && reason.endsWith('check addresses')) {
+        if (peer?.address && channel === 'control' && NEEDS_OPERATOR.test(reason)) {
           this.#options.traffic?.connectionFailed?.(peer.id, peer.address, reason);
         }
         this.#lost(connection, reason, who);
