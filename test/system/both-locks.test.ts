@@ -170,11 +170,15 @@ describe.runIf(process.platform === 'linux')('lockstep lock with both locks', ()
     expect(await redis.call('GET', 'behind')).toBe(owner);
   });
 
-  it('refuses a name with data below it, for which the etcd lock would wait for ever', async () => {
-    await client.put('deploy/version', '5');
-    const run = start(['lock', '--wait', '5s', 'deploy', 'true']);
-    expect([await run.exit, await redis.call('EXISTS', 'deploy')]).toEqual([1, 0]);
-    expect(run.stderr).toMatch(/'deploy\/version'.*--redis 127/);
+  it.each([
+    ['deploy', 'version'],
+    ['shards', 'db'],
+    ['reports', '20270108'],
+  ])('refuses %s with the key %s below it, for which it would wait for ever', async (name, key) => {
+    await client.put(`${name}/${key}`, '5');
+    const run = start(['lock', '--wait', '5s', name, 'true']);
+    expect([await run.exit, await redis.call('EXISTS', name)]).toEqual([1, 0]);
+    expect(run.stderr).toMatch(new RegExp(`'${name}/${key}'.*--redis 127`));
   });
 
   it('waits for a holder that came over a bridge from another name', async () => {
