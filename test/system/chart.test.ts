@@ -56,16 +56,11 @@ describe.runIf(existsSync(HELM) || testsWith('helm'))('the chart', () => {
     expect(args).toContain('--initial-auth=false');
   });
 
-  it('gives the members four-letter words, with their usual session timeouts', () => {
-    const [{ metadata, spec }] = podsOf(render('--set', 'zookeeperWords={srvr,stat}'));
-    const [{ args, volumeMounts }] = spec.containers;
-    const { name, downwardAPI } = spec.volumes.find((one) => one.downwardAPI);
-    const [{ path, fieldRef }] = downwardAPI.items;
-    const { mountPath } = volumeMounts.find((one) => one.name === name);
-    expect(args).toContain(`--zoo-cfg=${mountPath}/${path}`);
-    expect(metadata.annotations[fieldRef.fieldPath.split("'")[1]]).toBe(
-      'tickTime=2000\n4lw.commands.whitelist=srvr,stat\n',
-    );
+  it('allows four-letter words without a flag, so that the image can be rolled back', () => {
+    const memberOf = (...flags: string[]) => podsOf(render(...flags))[0].spec.containers[0];
+    const { args, env } = memberOf('--set', 'zookeeperWords={stat,envi}');
+    expect(env).toContainEqual({ name: 'LOCKSTEP_ZOOKEEPER_WORDS', value: 'stat,envi' });
+    expect(args).toEqual(memberOf().args);
   });
 
   it('guards a rollback to the first revision, and takes a date as the tag', () => {

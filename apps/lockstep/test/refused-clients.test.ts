@@ -40,8 +40,14 @@ it('lists what a stored login would refuse, which it cannot see', () => {
   ]);
 });
 
-it('lists the four-letter words that need a whitelist', () => {
-  expect(suggested({ 'listen-zookeeper': '127.0.0.1:2181' })).toEqual([
-    expect.stringMatching(/cons, .*dump, .*4lw\.commands\.whitelist/),
-  ]);
+it('lists the four-letter words that are not allowed', () => {
+  const refused = (words: string): string | undefined =>
+    refusedClients(readServeSettings({ 'zookeeper-words': words }, {}), false).find((line) =>
+      line.startsWith('ZooKeeper tools'),
+    );
+  expect(refused('')).toMatch(/cons, .*dump, .*--zookeeper-words/);
+  expect(refused('cons')).toMatch(/dump, /);
+  expect(refused('cons')).not.toMatch(/cons|mntr/);
+  expect(refused('*')).toBeUndefined();
+  expect(() => refused('cons,stats')).toThrow(/--zookeeper-words.*'stats'/);
 });

@@ -14,8 +14,8 @@ bootstrap: true
 # Further flags of `lockstep serve`, such as `max-feature-level: 10`.
 settings: {}
 
-# ZooKeeper's four-letter words that the members answer, such as [srvr, mntr, stat].
-# If it is empty, they answer those that name no node or client.
+# Further four-letter words that the ZooKeeper port answers, such as [stat, envi].
+# It always answers those that name no node or client.
 zookeeperWords: []
 
 # Listen on 0.0.0.0 instead of [::].

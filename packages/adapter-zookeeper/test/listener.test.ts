@@ -170,7 +170,7 @@ describe('four-letter words', () => {
     const answered: string[] = [];
     for (const name of FOUR_LETTER_WORDS) {
       const text = await word(name === 'stmk' ? 'stmk00000000' : name);
-      if (!/not in the whitelist\. .*4lw\.commands\.whitelist/.test(text)) answered.push(name);
+      if (!/not in the whitelist\. .*--zookeeper-words/.test(text)) answered.push(name);
     }
     expect(answered).toEqual(['ruok', 'isro', 'srvr', 'conf', 'mntr', 'wchs', 'dirs', 'gtmk']);
   });

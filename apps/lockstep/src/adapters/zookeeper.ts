@@ -17,6 +17,7 @@ import { followFiles } from '../settings/secret-file.ts';
 import { isTlsOnly, secureAddress } from '../settings/security.ts';
 import type { Settings } from '../settings/settings.ts';
 import { WITHOUT_ZOO_CFG } from '../settings/zoo-kerberos.ts';
+import { zookeeperWordsOf } from '../settings/zookeeper-words.ts';
 import { Kerberos } from './kerberos/kerberos.ts';
 import { type Port, plainAddress, publishedPortOf, tlsPortOf } from './port.ts';
 import type { PreparedAdapter, StartContext } from './registration.ts';
@@ -115,6 +116,7 @@ function prepare(start: StartContext): PreparedAdapter {
       return openWith(zookeeperAdapter, {
         ...zoo?.server,
         ...ADAPTER_PORTS,
+        words: zookeeperWordsOf(settings, zoo),
         authentication,
         replica,
         isProtected,

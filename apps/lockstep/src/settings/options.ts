@@ -462,6 +462,10 @@ export const OPTIONS = [
     scope: 'member',
     doc: 'As in Redis: without a password or client certificate, serve only this machine.',
   },
+  list(
+    'zookeeper-words',
+    "Further four-letter words that the ZooKeeper port answers, such as stat. '*' is all.",
+  ),
   file('zookeeper-jaas-file', "JAAS file with ZooKeeper's SASL users. Reloaded when it changes."),
   file(
     'consul-token-file',

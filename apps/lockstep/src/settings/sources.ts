@@ -11,6 +11,7 @@ import {
   ETCD_VARIABLES,
 } from './variables.ts';
 import { readZooCfg, type ZooCfg } from './zoo-cfg.ts';
+import { checkZookeeperWords } from './zookeeper-words.ts';
 
 /** Everything that `lockstep serve` is started with. */
 export interface ServeSettings {
@@ -71,6 +72,7 @@ export function readServeSettings(
   const variable = variableOf('initial-cluster');
   if (origins.get('initial-cluster') === variable && settings['initial-cluster'] === '')
     throw blank(variable);
+  checkZookeeperWords(settings, origins.get('zookeeper-words'));
   if (isEtcdFile) warnings.push(...describeOverrides(path, origins));
   const sources = { zoo, zooPath, configPath: path, fileDataDirectories, usesEtcdSettings };
   return { settings, origins, ...sources, warnings };

@@ -39,10 +39,6 @@ spec:
       {{ include "lockstep.labels" (list $ .Values.podLabels) }}
       {{- /* Members that wait to form a cluster need a restart to wait for a restore instead. */}}
       {{- $annotations := dict "lockstep/bootstrap" (toString .Values.bootstrap) "kubectl.kubernetes.io/default-container" "lockstep" }}
-      {{- /* As an annotation, a changed file restarts the members. Without tickTime, it would lengthen sessions. */}}
-      {{- with .Values.zookeeperWords }}
-      {{- $_ := set $annotations "lockstep/zoo-cfg" (printf "tickTime=2000\n4lw.commands.whitelist=%s\n" (join "," .)) }}
-      {{- end }}
       annotations: {{ merge $annotations .Values.podAnnotations | toJson }}
     spec:
       {{- include "lockstep.pod" . | nindent 6 }}
@@ -102,6 +98,10 @@ spec:
             - { name: LOCKSTEP_ADMIN_TOKEN_FILE, value: /etc/member/admin-token }
             - { name: LOCKSTEP_MANUAL_BOOTSTRAP, value: "true" }
             - { name: LOCKSTEP_TLS_ONLY, value: "true" }
+            {{- /* A variable, because the previous release would refuse the flag after a rollback. */}}
+            {{- with .Values.zookeeperWords }}
+            - { name: LOCKSTEP_ZOOKEEPER_WORDS, value: {{ join "," . | quote }} }
+            {{- end }}
           args:
             - serve
             {{- $fixed := include "lockstep.fixedFlags" . | fromYaml }}
@@ -109,9 +109,6 @@ spec:
             {{- /* The user's CA may also sign the certificates of other services. */}}
             {{- if $tls.existingSecret }}
             {{- $_ := set $flags "peer-cert-allowed-hostname" (print $name ".$(NAMESPACE).svc") }}
-            {{- end }}
-            {{- if .Values.zookeeperWords }}
-            {{- $_ := set $flags "zoo-cfg" "/etc/zookeeper/zoo.cfg" }}
             {{- end }}
             {{- range $flag, $value := .Values.settings }}
             {{- if or (hasKey $fixed $flag) (regexMatch "^(initial-cluster(-state)?|manual-bootstrap)$" $flag) }}
@@ -159,9 +156,6 @@ spec:
             - { name: tmp, mountPath: /tmp }
             - { name: scripts, mountPath: /scripts, readOnly: true }
             - { name: member, mountPath: /etc/member, readOnly: true }
-            {{- if .Values.zookeeperWords }}
-            - { name: zoo-cfg, mountPath: /etc/zookeeper, readOnly: true }
-            {{- end }}
             {{- if $backup.existingClaim }}
             - { name: backup, mountPath: /mnt/backup }
             {{- end }}
@@ -188,12 +182,6 @@ spec:
                   items: [{ key: admin-token, path: admin-token }]
         {{- else }}
         - { name: member, secret: { secretName: {{ $name }}-member, defaultMode: 288 } }
-        {{- end }}
-        {{- if .Values.zookeeperWords }}
-        - name: zoo-cfg
-          downwardAPI:
-            items:
-              - { path: zoo.cfg, fieldRef: { fieldPath: "metadata.annotations['lockstep/zoo-cfg']" } }
         {{- end }}
         {{- with $backup.existingClaim }}
         - { name: backup, persistentVolumeClaim: { claimName: {{ quote . }} } }

@@ -33,8 +33,8 @@ export function answerWord(
   if (answer === undefined) return undefined;
   const { words } = server.settings;
   if (!words.has(word)) {
-    // With a list of its own, the operator knows the key, and tools get ZooKeeper's exact answer.
-    const hint = words === DEFAULT_WORDS ? ' Add it to 4lw.commands.whitelist in zoo.cfg.' : '';
+    // An operator who has set a list knows the setting, so tools get ZooKeeper's exact answer.
+    const hint = words === DEFAULT_WORDS ? ' Allow it with --zookeeper-words.' : '';
     return `${word} is not executed because it is not in the whitelist.${hint}\n`;
   }
   if (!ALWAYS.has(word) && access(server) === undefined) {

@@ -73,7 +73,7 @@ export interface ZookeeperServerOptions {
   readonly audit?: Audit | undefined;
   readonly meter?: RequestMeter | undefined;
   /** The four-letter words that are answered. Default: those that only report totals. */
-  readonly words?: ReadonlySet<string>;
+  readonly words?: ReadonlySet<string> | undefined;
   /** Software version shown by the four-letter words. */
   readonly version?: string;
   /** Where the member keeps its data, for `conf`. */

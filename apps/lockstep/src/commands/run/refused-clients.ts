@@ -18,6 +18,7 @@ import { ADAPTERS, portsOf } from '../../adapters/registry.ts';
 import { unnamedPorts } from '../../settings/default-ports.ts';
 import { addressesOf } from '../../settings/option-value.ts';
 import type { ServeSettings } from '../../settings/sources.ts';
+import { zookeeperWordsOf } from '../../settings/zookeeper-words.ts';
 
 const REMOTE: Caller = {
   isNamedAdministrator: false,
@@ -107,6 +108,7 @@ function fromAdministration({ settings }: AccessSettings, cluster: ClusterAccess
 function fourLetterWords(given: AccessSettings): string[] {
   const isServed = portAccessOf(given).some(({ protocol }) => protocol === 'zookeeper');
   if (!isServed || given.zoo?.server.words !== undefined) return [];
-  const words = FOUR_LETTER_WORDS.filter((word) => !DEFAULT_WORDS.has(word)).join(', ');
-  return [`ZooKeeper tools that send ${words}. List those in 4lw.commands.whitelist in zoo.cfg.`];
+  const answered = zookeeperWordsOf(given.settings, given.zoo) ?? DEFAULT_WORDS;
+  const words = FOUR_LETTER_WORDS.filter((word) => !answered.has(word)).join(', ');
+  return words ? [`ZooKeeper tools that send ${words}. List those in --zookeeper-words.`] : [];
 }
