@@ -2,7 +2,7 @@ import type { Replica, ReplicaStatus } from '@lockstep/replica';
 import { type LevelHold, levelHold } from '@lockstep/state-machine';
 
 /** One member's view of itself. */
-export interface MemberStatus extends ReplicaStatus {
+export interface MemberStatus extends Omit<ReplicaStatus, 'checkpointBytes'> {
   readonly id: number;
   readonly name: string;
   readonly version: string;
@@ -14,6 +14,8 @@ export interface MemberStatus extends ReplicaStatus {
   readonly featureLevel: number;
   /** Present while `--max-feature-level` keeps the level from rising. */
   readonly levelHold?: LevelHold | undefined;
+  /** The size of the checkpoint. */
+  readonly imageBytes: number;
   readonly liveBytes: number;
   /** Estimated memory of the data, and the lowest limit among the voters (0: none). */
   readonly memoryBytes?: number;
@@ -42,9 +44,11 @@ export function clusterStatus(replica: Replica, version: string): ClusterStatus 
   const { state } = replica;
   const members = state.members();
   const own = members.find((member) => member.id === replica.member);
+  const { checkpointBytes, ...status } = replica.status();
   return {
     self: {
-      ...replica.status(),
+      ...status,
+      imageBytes: checkpointBytes,
       id: replica.member,
       name: own?.name ?? '',
       version,

@@ -18,6 +18,16 @@ it('answers probes for any Host header, and is live but not ready while it shuts
   await close();
 });
 
+it('keeps the released names of the sizes in /status', async () => {
+  const { admin, close } = await openAdmin();
+  onTestFinished(close);
+  const response = await fetch(`http://127.0.0.1:${admin.port}/status`);
+  const { self } = (await response.json()) as { self: object };
+  expect(Object.keys(self).filter((name) => name.endsWith('Bytes'))).toEqual(
+    expect.arrayContaining(['logBytes', 'imageBytes', 'liveBytes', 'memoryBytes']),
+  );
+});
+
 it.for([
   ['a learner', [2], 'ok', false, 503],
   ['a voter with a damaged log', [1], 'damaged log', false, 503],
