@@ -196,6 +196,17 @@ describe.runIf(process.platform === 'linux')('lockstep lock with both locks', ()
     expect(await start(['lock', '--wait', '1ms', 'busy', 'true']).exit).toBe(0);
   });
 
+  it('waits for a frozen member until --wait runs out, as for the Redis lock alone', async () => {
+    const [member] = cluster.members;
+    member!.signal('SIGSTOP');
+    onTestFinished(() => member!.signal('SIGCONT'));
+    const runs = [both, { LOCKSTEP_REDIS: both.LOCKSTEP_REDIS! }].map((variables) =>
+      start(['lock', '--wait', '100ms', 'frozen', 'true'], variables),
+    );
+    expect(await Promise.all(runs.map(({ exit }) => exit))).toEqual([75, 75]);
+    for (const { stderr } of runs) expect(stderr).toMatch(/could not be acquired.*no answer/);
+  });
+
   it('takes only the lock that a flag names', async () => {
     await client.lock('flagged', { ttl: 120_000 });
     expect(await start(['lock', '--redis', both.LOCKSTEP_REDIS!, 'flagged', 'true']).exit).toBe(0);

@@ -37,7 +37,7 @@ export async function connectWith(flags: EtcdFlags): Promise<Client> {
 }
 
 /** Does not wait for the cluster. */
-export function createClientWith(flags: EtcdFlags, grace: number): Client {
+export function createClientWith(flags: EtcdFlags, grace?: number): Client {
   try {
     return createClient({ ...optionsOf(flags), grace });
   } catch (error) {

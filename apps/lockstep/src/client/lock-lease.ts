@@ -24,9 +24,9 @@ export interface LockOptions extends Login {
 /** After this long without a reply, the next member is tried. */
 const ANSWER_MS_MAX = 3000;
 const PROBE_INTERVAL_MS = 1000;
-const RETRY_MS = 100;
+export const RETRY_MS = 100;
 /** Waiting survives elections and restarts that take up to this long. */
-const OUTAGE_MS_MAX = 30_000;
+export const OUTAGE_MS_MAX = 30_000;
 const RENEWAL_INTERVAL_MS_MAX = 10_000;
 const SLOW_GRANTS_MAX = 10;
 
@@ -227,7 +227,7 @@ export class LockLease {
   }
 }
 
-function isConnectError(error: unknown): boolean {
+export function isConnectError(error: unknown): boolean {
   const { code } = error as NodeJS.ErrnoException;
   return typeof code === 'string' && code !== 'ECONNRESET' && code !== 'EPIPE';
 }

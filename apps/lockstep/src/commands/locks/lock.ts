@@ -27,6 +27,20 @@ export async function runLocked(
   flags: LockFlags,
 ): Promise<number> {
   if (command.length > 0) checkProcessControl();
+  try {
+    return await holdAndRun(name, command, flags);
+  } catch (error) {
+    if (!(error instanceof WaitOver)) throw error;
+    say(error.message);
+    return EXIT_CODES.timedOut.code;
+  }
+}
+
+async function holdAndRun(
+  name: string,
+  command: readonly string[],
+  flags: LockFlags,
+): Promise<number> {
   const claim = { name, ttlMs: flags.ttl, waitMs: flags.wait, say };
   const locker = await Locker.open(claim, await choosePorts(flags, 'redis'));
   const interruption = new AbortController();
@@ -41,9 +55,7 @@ export async function runLocked(
     return (await running.run()) ?? EXIT_CODES.lost.code;
   } catch (error) {
     if (signal.aborted) return exitCodeFor(signal.reason);
-    if (!(error instanceof WaitOver)) throw error;
-    say(error.message);
-    return EXIT_CODES.timedOut.code;
+    throw error;
   } finally {
     await hold?.release();
     await locker.close();

@@ -11,7 +11,7 @@ import { type Client, type HoldOptions, UnreachableError } from '@lockstep/clien
 import { markOfEtcdHolder } from '@lockstep/model';
 import { shownName, spellingOf } from '@lockstep/model/names';
 import { monotonicMs } from '../../../client/deadline.ts';
-import { connectWith } from '../../../client/etcd-client.ts';
+import { connectWith, createClientWith, type EtcdFlags } from '../../../client/etcd-client.ts';
 import { holdInEtcd, reportFailedReleases } from './etcd-hold.ts';
 import { type Held, type Say, WaitOver } from './held.ts';
 import { onlyRedisAdvice, type Ports, type RedisPort } from './ports.ts';
@@ -46,7 +46,12 @@ export class Locker {
 
   static async open(claim: Claim, { redis, etcd }: Ports): Promise<Locker> {
     reportFailedReleases(claim.ttlMs, claim.say);
-    const client = await (etcd && connectWith(etcd).catch((error) => explain(error, redis)));
+    // `lock` waits out an outage at the Redis port, within `--wait`. `elect` would retry a wrong
+    // etcd address for ever, so it checks that now.
+    const isLazy = redis !== undefined && claim.value === undefined;
+    const connect = async (flags: EtcdFlags): Promise<Client> =>
+      isLazy ? createClientWith(flags) : connectWith(flags);
+    const client = await (etcd && connect(etcd).catch((error) => explain(error, redis)));
     if (redis === undefined) return new Locker(claim, undefined, client);
     // Nested commands inherit the name, so that `doctor` takes them for one worker.
     process.env.LOCKSTEP_WORKER ||= THIS_PROCESS;

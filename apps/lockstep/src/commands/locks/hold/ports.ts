@@ -4,8 +4,11 @@
 // client libraries (etcd) and every `lockstep lock --redis`. A port is left out only if the cluster
 // does not have it, or if it is a default address at which no member listens.
 
+import { setTimeout as sleep } from 'node:timers/promises';
 import { tenantSecretSource } from '../../../client/credentials.ts';
+import { monotonicMs } from '../../../client/deadline.ts';
 import type { EtcdFlags } from '../../../client/etcd-client.ts';
+import { isConnectError, OUTAGE_MS_MAX, RETRY_MS } from '../../../client/lock-lease.ts';
 import { membersBehind } from '../../../client/named-members.ts';
 import {
   describeFailure,
@@ -16,6 +19,7 @@ import {
   RedisMember,
 } from '../../../client/redis-member.ts';
 import { formatAddress, isLoopback, parseAddress } from '../../../settings/option-value.ts';
+import { WaitOver } from './held.ts';
 import { withNextStep } from './redis-hold.ts';
 
 export interface PortFlags {
@@ -29,6 +33,8 @@ export interface PortFlags {
   readonly etcdUser?: string;
   readonly redisUser?: string;
   readonly db?: number;
+  /** In ms; 0 is no limit. */
+  readonly wait?: number;
 }
 
 export interface RedisPort extends Login {
@@ -77,9 +83,9 @@ export async function choosePorts(flags: PortFlags, own: keyof Ports): Promise<P
   const isAnonymous = isGuess && own === 'etcd';
   const asked = await redisAt(own === 'redis');
   const redis = isAnonymous ? { ...asked, user: undefined, password: '' } : asked;
-  const member = await findMember(redis, isGuess).catch((error) => {
-    if (!isAnonymous) throw error;
-  });
+  const member = await (isAnonymous
+    ? findMember(redis, isGuess).catch(() => undefined)
+    : awaitMember(redis, isGuess, flags.wait));
   if (member === undefined) return onlyEtcd;
   const told = sources.endpoints === 'env' ? flags.endpoints : etcdEndpointsOf(member);
   if (told === '') return { redis: await redisAt(true) };
@@ -103,9 +109,34 @@ interface Found {
   readonly info: ReadonlyMap<string, string>;
 }
 
+/** A member has accepted the connection, and has not answered. It may be frozen, or starting. */
+class SilentMember extends Error {}
+
+/** Bears an outage for as long as the Redis lock does. Throws `WaitOver` after `waitMs`. */
+async function awaitMember(
+  redis: RedisPort,
+  isGuess: boolean,
+  waitMs = 0,
+): Promise<Found | undefined> {
+  const startMs = monotonicMs();
+  for (;;) {
+    try {
+      return await findMember(redis, isGuess);
+    } catch (error) {
+      const passedMs = monotonicMs() - startMs;
+      if (!(error instanceof SilentMember) || passedMs > OUTAGE_MS_MAX) throw error;
+      if (waitMs > 0 && passedMs >= waitMs) {
+        throw new WaitOver(`the lock could not be acquired within ${waitMs} ms: ${error.message}`);
+      }
+      await sleep(RETRY_MS);
+    }
+  }
+}
+
 /** For guessed addresses, returns undefined if each is closed or belongs to another program. */
 async function findMember(redis: RedisPort, isGuess: boolean): Promise<Found | undefined> {
   const failures: string[] = [];
+  let isSilent = false;
   for (const address of redis.addresses) {
     const member = new RedisMember(address, redis);
     try {
@@ -117,14 +148,16 @@ async function findMember(redis: RedisPort, isGuess: boolean): Promise<Found | u
     } catch (error) {
       if (isFinal(error) && error.message.startsWith('NOPERM')) return { address, info: new Map() };
       if (isFinal(error)) throw refusalOf(address, error.message, isGuess);
+      isSilent ||= !isConnectError(error);
       const isClosed = (error as NodeJS.ErrnoException).code === 'ECONNREFUSED';
       if (!(isGuess && isClosed)) failures.push(describeFailure(address, error));
     } finally {
       member.close();
     }
   }
-  if (failures.length > 0) throw noMemberAnswered(failures);
-  return undefined;
+  if (failures.length === 0) return undefined;
+  const failure = noMemberAnswered(failures);
+  throw isSilent ? new SilentMember(failure.message) : failure;
 }
 
 function refusalOf(address: RedisAddress, message: string, isGuess: boolean): Error {
