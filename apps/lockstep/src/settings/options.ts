@@ -1,4 +1,4 @@
-import { FEATURE_LEVEL, LIMITS } from '@lockstep/model';
+import { FEATURE_LEVEL, FEATURE_LEVEL_FLOOR, LIMITS } from '@lockstep/model';
 import type { Value } from './option-value.ts';
 
 /** One setting of `serve`. Flags, `LOCKSTEP_*` variables, YAML keys and help come from it. */
@@ -356,7 +356,7 @@ export const OPTIONS = [
     scope: 'member',
     doc:
       'Hold the cluster at this feature level until `lockstep upgrade finalize`, so that members ' +
-      'can roll back. 0 means no limit.',
+      `can roll back. It must be at least ${FEATURE_LEVEL_FLOOR}, or 0 for no limit.`,
   },
   {
     name: 'request-timeout',
