@@ -1,4 +1,5 @@
 // Moments that random faults seldom hit, staged step by step on a simulated cluster.
+import { etcdApi, type Rpc } from '@lockstep/adapter-etcd';
 import { encodeSetOption } from '@lockstep/state-machine';
 import { describe, expect, it } from 'vitest';
 import { Caller, SESSION_MS } from '../src/callers/caller.ts';
@@ -59,6 +60,58 @@ it('ends the waits that the scheduler holds back at a member that is cut off', (
   const waits = Array.from({ length: 50 }, () => ask(follower, 'BRPOP jobs 1'));
   wait(4000);
   expect(waits.filter(({ reply }) => reply === undefined).length, 'unanswered waits').toBe(0);
+});
+
+describe('an etcd call that waits for room in the log', () => {
+  const { KV, LEASE, LOCK, WATCH } = etcdApi;
+  const key = Buffer.from('job');
+
+  /** The caller leaves at once, and the log stalls for `stallMs`. Returns the key of each change. */
+  function changesAfter<Q, S>(
+    rpc: Rpc<Q, S>,
+    fields: Partial<Q>,
+    leaves: 'cancels' | 'closes',
+    stallMs: number,
+  ): string[] {
+    const { stage, wait, leader, follower } = started();
+    const member = stage.members.find(({ node }) => node === follower)!;
+    const [caller, other] = [member.connectEtcd(() => {}), member.connectEtcd(() => {})];
+    const changes: string[] = [];
+    const watch = other.stream(WATCH.watch, false, {
+      response: ({ events }) => changes.push(...events.map(({ kv }) => `${kv!.key}`)),
+      ended() {},
+    });
+    const createRequest = { key, rangeEnd: Buffer.from('joc'), startRevision: 0, watchId: 0n };
+    const options = { progressNotify: false, filters: [], prevKv: false, fragment: false };
+    watch.send({ createRequest: { ...createRequest, ...options } });
+    other.unary(LEASE.grant, { ID: 1n, TTL: 60 }, () => {});
+    wait(100);
+    stage.wires.clog(leader.id, follower.id);
+    for (let put = 0; put < 50; put++) other.unary(KV.put, { key: Buffer.from('other') }, () => {});
+    wait(20);
+    const cancel = caller.unary(rpc, fields, () => {});
+    if (leaves === 'cancels') cancel();
+    else caller.close();
+    wait(stallMs);
+    stage.wires.unclog(leader.id, follower.id);
+    wait(1000);
+    return changes;
+  }
+
+  it.each(['cancels', 'closes'] as const)(
+    'puts its key after a short wait if its caller %s',
+    (how) => {
+      expect(changesAfter(KV.put, { key }, how, 50)).toEqual(['job']);
+    },
+  );
+
+  it('is dropped after a long wait if its caller cancels', () => {
+    expect(changesAfter(KV.put, { key }, 'cancels', 400)).toEqual([]);
+  });
+
+  it('takes no lock for a caller that has cancelled', () => {
+    expect(changesAfter(LOCK.lock, { name: key, lease: 1n }, 'cancels', 50)).toEqual([]);
+  });
 });
 
 it("a ZooKeeper holder relies on its session's last third only while it is connected", () => {

@@ -1,4 +1,4 @@
-import { countLate, EMPTY_BYTES, type LockstepError } from '@lockstep/model';
+import { type Clock, countLate, EMPTY_BYTES, LATE_MS, type LockstepError } from '@lockstep/model';
 import type { Caller, CommandWaiter, Estimate, Flow } from '@lockstep/replica';
 import type { CommandOutcome } from '@lockstep/state-machine';
 import { CANCELLED, type Call, type Done } from '../wire/call.ts';
@@ -7,6 +7,8 @@ import type { Write } from '../wire/connection.ts';
 export interface LateWaiter extends CommandWaiter, Pick<Caller, 'appliedLate'> {
   /** The command has left the scheduler, so a closed connection no longer drops it. */
   submitted?(): void;
+  /** The command is useless once its call is cancelled, because a clean-up would undo it. */
+  readonly endsWithCall?: boolean;
 }
 
 /** A call's command, from `EtcdServer.command` until its outcome. It makes the call the caller. */
@@ -14,6 +16,7 @@ export class CallWaiter implements Write, Caller, CommandWaiter {
   readonly call: Call;
   readonly kind: string;
   readonly #isRelease: boolean;
+  readonly #clock: Clock;
   estimate: (() => Estimate) | undefined;
   arrival: Caller['arrival'];
   next: Write | undefined;
@@ -22,10 +25,11 @@ export class CallWaiter implements Write, Caller, CommandWaiter {
   #refused!: Done<never>;
   #isDeferred = false;
 
-  constructor(call: Call, kind: string, isRelease: boolean) {
+  constructor(call: Call, kind: string, isRelease: boolean, clock: Clock) {
     this.call = call;
     this.kind = kind;
     this.#isRelease = isRelease;
+    this.#clock = clock;
   }
 
   encoded(command: Uint8Array, waiter: LateWaiter, refused: Done<never>, deferred: boolean): void {
@@ -40,8 +44,7 @@ export class CallWaiter implements Write, Caller, CommandWaiter {
   }
 
   start(flow: Flow): void {
-    // A release is still wanted. Other cancelled writes only add to an overload.
-    if (this.call.cancelled && !this.#isRelease) {
+    if (this.call.cancelled && !this.#outlivesCall()) {
       countLate('withdrawn');
       this.#refused(CANCELLED);
       return;
@@ -52,6 +55,16 @@ export class CallWaiter implements Write, Caller, CommandWaiter {
     this.estimate = undefined;
     this.#waiter.submitted?.();
     flow.submit(command, this, this.#isDeferred);
+  }
+
+  /**
+   * A client that sends a write and exits expects it to be applied. After a long wait, only a
+   * release is still wanted: other cancelled writes would add to an overload.
+   */
+  #outlivesCall(): boolean {
+    if (this.#isRelease) return true;
+    if (this.#waiter.endsWithCall === true || this.arrival === undefined) return false;
+    return this.#clock.monotonicMs() - this.arrival.latestMs <= LATE_MS;
   }
 
   get caller(): Caller {

@@ -238,7 +238,7 @@ export class EtcdServer {
   command(procedure: number, call: Call, kind = KINDS.get(procedure) ?? 'etcd'): BinaryWriter {
     const isRelease =
       procedure === ProcedureId.DeleteRange || procedure === ProcedureId.LeaseRevoke;
-    this.#write = new CallWaiter(call, kind, isRelease);
+    this.#write = new CallWaiter(call, kind, isRelease, this.ports.clock);
     const caller = this.identity.principalOf(call);
     const known = typeof caller === 'number';
     this.#refusal = known ? undefined : rpcError(caller);

@@ -181,6 +181,7 @@ export class QueueEntry {
     const writer = this.#server.command(ProcedureId.Txn, this.#call);
     writeTxn(writer, repeat ?? request);
     const waiter: LateWaiter = {
+      endsWithCall: true,
       submitted: () => {
         this.#isSubmitted = true;
       },

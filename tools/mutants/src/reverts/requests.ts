@@ -263,6 +263,38 @@ export const REQUESTS: readonly Revert[] = [
     failure: /expected '-1' to be '9'/,
   },
   {
+    name: 'cancelled-before-the-log',
+    title: 'a cancelled etcd put is dropped after the shortest wait for the scheduler',
+    test: {
+      file: 'tools/simulator/test/directed-callers.test.ts',
+      name: 'puts its key after a short wait',
+    },
+    failure: /to deeply equal \[ 'job' \]/,
+    edits: [
+      {
+        file: 'packages/adapter-etcd/src/local/call-waiter.ts',
+        find: 'this.#clock.monotonicMs() - this.arrival.latestMs <= LATE_MS',
+        replace: 'false',
+      },
+    ],
+  },
+  {
+    name: 'cancelled-lock-starts',
+    title: 'a cancelled Lock call puts its key, which must then be deleted',
+    test: {
+      file: 'tools/simulator/test/directed-callers.test.ts',
+      name: 'takes no lock for a caller that has cancelled',
+    },
+    failure: /expected \[ 'job\/1'/,
+    edits: [
+      {
+        file: 'packages/adapter-etcd/src/services/queue-entry.ts',
+        find: 'endsWithCall: true,',
+        replace: '',
+      },
+    ],
+  },
+  {
     name: 'waits-held-in-an-outage',
     ...asMutant('held-wait-outlasts-limit'),
     test: {

@@ -146,7 +146,7 @@ export class EtcdConnection {
     const calls = [...this.#calls];
     this.#toServer.send(() => {
       for (const call of calls) call.giveUp();
-      this.#scheduled.client.end();
+      this.#scheduled.hungUp();
     });
     this.#end();
   }
@@ -165,7 +165,7 @@ export class EtcdConnection {
     const calls = [...this.#calls];
     this.#toServer.send(() => {
       for (const call of calls) call.giveUp();
-      this.#scheduled.client.end();
+      this.#scheduled.hungUp();
     });
     this.#break();
   }
