@@ -40,8 +40,8 @@ export class Hunter {
         tried += 1;
         if (outcome.violation === undefined) continue;
         const { invariant, message } = outcome.violation;
-        if (killedBy?.includes(invariant) === false) continue;
         if (BROKEN.test(message)) throw new Error(`mutant ${name} does not run: ${message}`);
+        if (killedBy?.includes(invariant) === false) continue;
         // Never cached: it also shows that no earlier mutant has left the process damaged.
         const { violation } = await run(this.#shared, { scenario, seed });
         if (violation !== undefined) {

@@ -43,7 +43,7 @@ export const LATE_REQUESTS: readonly Mutant[] = [
       {
         file: `${REPLICA}/requests/forwarder.ts`,
         find: '!isSpared && command.arrival.earliestMs <= lateBeforeMs',
-        replace: '!isJudged',
+        replace: 'isStrict',
       },
     ],
   },
