@@ -1,6 +1,6 @@
 // A pause or a backlog refuses no caller that waits, and one that has gone frees nothing.
 import { afterAll, afterEach, beforeAll, expect, it } from 'vitest';
-import { LEASE, LOCK } from '../../../packages/adapter-etcd/src/wire/api.ts';
+import { KV, LEASE, LOCK } from '../../../packages/adapter-etcd/src/wire/api.ts';
 import { FaultyCluster } from '../../support/faulty-cluster.ts';
 import { encode, RawClient } from '../../support/redis.ts';
 import { pass } from '../../support/until.ts';
@@ -175,6 +175,27 @@ it('etcd and ZooKeeper clients notice no pause, and a revoke outlives its progra
   await Promise.all([etcd.call(LOCK.unlock, { key }), put, pass(20).then(() => faulty.heal())]);
   expect((await set).error).toBe(0);
   await expect.poll(async () => (await etcd.prefix('locks/')).kvs).toEqual([]);
+});
+
+it('a revoke outlives its program also if its input waits behind other connections', async () => {
+  const [member] = await members();
+  const connect = (length) => Promise.all(Array.from({ length }, () => etcdAt(member)));
+  const [busy, leaving] = [await connect(60), await connect(30)];
+  const ids = await Promise.all(leaving.map((one) => one.grant(600)));
+  await Promise.all(ids.map((ID, at) => busy[at].put(`held/${at}`, '', undefined, ID)));
+  await faulty.inject('freeze', member);
+  const read = { key: Buffer.from('held/0'), serializable: true };
+  const reads = busy.flatMap((one) => Array.from({ length: 100 }, () => one.call(KV.range, read)));
+  // The reads must be sent first, and the closes must arrive before the thaw.
+  await pass(LIMIT_MS);
+  await Promise.all(
+    leaving.map((one, at) =>
+      one.call(LEASE.revoke, { ID: ids[at] }, LIMIT_MS).catch(() => one.close()),
+    ),
+  );
+  await pass(50);
+  await Promise.all([faulty.heal(), ...reads]);
+  await expect.poll(async () => (await busy[0].prefix('held/')).kvs.length).toBe(0);
 });
 
 it.each([100, 1000])('a pipeline of %i writes ends although its client exits', async (count) => {

@@ -96,8 +96,9 @@ export class Http2Connection implements BudgetHolder {
     this.#streams = new Streams(this.#output, open, () => this.#endIfDone());
     socket.on('data', (chunk: Buffer) => this.#receive(chunk));
     socket.on('error', () => undefined);
-    socket.on('end', () => connection.calls.linger(() => socket.destroy()));
-    socket.on('close', () => this.#close());
+    socket.on('end', () => socket.destroy());
+    socket.on('close', () => this.#hungUp());
+    connection.inputEnded = () => this.#close();
     socket.on('timeout', () => socket.destroy());
     socket.setTimeout(HTTP2_LIMITS.greetingMsMax);
     onSilence(socket, () => this.#askIfAlive());
@@ -149,6 +150,12 @@ export class Http2Connection implements BudgetHolder {
     this.#close();
     this.#output.finish();
     setTimeout(() => this.#socket.destroy(), HTTP2_LIMITS.farewellMsMax).unref();
+  }
+
+  /** Input that waits for the scheduler may hold a release, so only whole calls end before it. */
+  #hungUp(): void {
+    if (this.#input === undefined) this.#close();
+    else this.#streams.closeEnded();
   }
 
   #close(): void {
@@ -223,6 +230,7 @@ export class Http2Connection implements BudgetHolder {
     }
     this.#hold();
     this.#streams.settle();
+    if (this.#socket.destroyed) this.#hungUp();
   }
 
   /** Returns the offset of the first frame. */

@@ -60,6 +60,11 @@ export class Streams implements StreamCarrier {
     if (this.#streams.size === 0) this.#emptied();
   }
 
+  /** Closes the streams whose requests have arrived in full. */
+  closeEnded(): void {
+    for (const stream of this.#streams.all()) if (stream.hasEnded) stream.close();
+  }
+
   close(): void {
     this.isClosed = true;
     for (const stream of this.#streams.all()) stream.close();

@@ -15,6 +15,8 @@ const WAITING_BYTES_MAX = 256 * 1024 * 1024;
 const RENEWAL_BYTES_MAX = 256;
 const BY_HOLDER: Estimate = { dataMs: 0, isByHolder: true };
 const LEASES_PRUNED_MIN = 64;
+/** How long a closed connection's input may wait for the scheduler, and then its writes. */
+const LAST_REQUESTS_MS = 5000;
 
 /** A command that waits for room in the log. */
 export interface Write {
@@ -49,6 +51,8 @@ export class ClientConnection {
   callBytes = 0;
   /** What its HTTP/2 connection buffers. */
   bufferedBytes: (() => number) | undefined;
+  /** Called once the client has hung up, and no more of its input will be read. */
+  inputEnded: (() => void) | undefined;
   /** Its open streams, so that a dismissal can end them. */
   streams: Set<{ end(error?: RpcError): void }> | undefined;
   #reads: Flow | undefined;
@@ -114,9 +118,12 @@ export class ClientConnection {
       : this.calls.mayRun('etcd renewal', 0, BY_HOLDER);
   }
 
-  /** The writes that its client has just sent still start. */
+  /** What its client has sent is still read, and each write decides whether it still starts. */
   hungUp(): void {
-    this.writes.linger(() => this.client.end());
+    this.calls.linger(() => {
+      this.inputEnded?.();
+      this.writes.linger(() => this.client.end(), LAST_REQUESTS_MS);
+    }, LAST_REQUESTS_MS);
   }
 
   /** Counts a request, or one message of a stream. */
