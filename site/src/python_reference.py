@@ -76,14 +76,15 @@ def markdown(docstring: str) -> str:
 
 
 def signature(node: ast.stmt) -> str:
-    if isinstance(node, ast.ClassDef):
-        return f"class {node.name}({', '.join(map(ast.unparse, node.bases))})".removesuffix("()")
-    if not isinstance(node, Function):
+    if not isinstance(node, Function | ast.ClassDef):
         return ast.unparse(node)
+    name = f"{node.name}[{', '.join(map(ast.unparse, node.type_params))}]".removesuffix("[]")
+    if isinstance(node, ast.ClassDef):
+        return f"class {name}({', '.join(map(ast.unparse, node.bases))})".removesuffix("()")
     lines = [f"@{ast.unparse(one)}" for one in node.decorator_list]
     keyword = "async def" if isinstance(node, ast.AsyncFunctionDef) else "def"
     result = f" -> {ast.unparse(node.returns)}" if node.returns else ""
-    return "\n".join([*lines, f"{keyword} {node.name}({ast.unparse(node.args)}){result}"])
+    return "\n".join([*lines, f"{keyword} {name}({ast.unparse(node.args)}){result}"])
 
 
 def section(heading: str, node: ast.stmt, text: str) -> str:

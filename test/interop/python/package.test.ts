@@ -44,8 +44,8 @@ describe.runIf(testsWithFile(PYTHON))('the wheel', () => {
     pytest(PYTHON, [site], TESTS, '-k', `not (test_servers or busy_threads or ${slow})`));
   it('passes the tests that wait for timers', () => pytest(PYTHON, [site], TESTS, '-k', slow));
 
-  describe.runIf(isLong).each(['3.11', '3.15'])('on Python %s', (version) => {
-    const python = join(TOOLS, `python-${version}/bin/python`);
+  describe.runIf(isLong)('with web and job servers installed', () => {
+    const python = join(TOOLS, 'python-3.15/bin/python');
     it('passes all tests of the client', () =>
       pytest(python, [site], TESTS, '-k', 'not test_servers'));
     it('works under gunicorn, Celery and FastAPI', () =>

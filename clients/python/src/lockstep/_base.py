@@ -4,7 +4,7 @@ import asyncio
 import weakref
 from collections.abc import Awaitable, Callable, Iterable, Mapping, Sequence
 from ssl import SSLContext
-from typing import NamedTuple, TypeVar
+from typing import NamedTuple
 
 from ._arguments import Claim, Settings, writes_of
 from ._callers import Caller
@@ -16,8 +16,6 @@ from ._finished import others_may_run
 from ._log import cannot_campaign, log
 from ._native import Latch, Outcome
 from ._tenure import State, Tenure
-
-T = TypeVar("T")
 
 
 class Status(NamedTuple):
@@ -53,7 +51,7 @@ class BaseHold:
     token: int
     """The fencing token. Each later holder has a higher one."""
 
-    def __init__(self, client: "BaseClient", tenure: Tenure) -> None:
+    def __init__(self, client: BaseClient, tenure: Tenure) -> None:
         self.names, self.token = tenure.claim.names, tenure.token
         self.name = self.names[0]
         self._engines, self._tenure = client._engines, tenure
@@ -122,7 +120,7 @@ class BaseClient:
         if self._engines.is_closed:
             raise ClientClosedError()
 
-    def _call(self, work: Callable[[Connection], Awaitable[T]]) -> Outcome[T]:
+    def _call[T](self, work: Callable[[Connection], Awaitable[T]]) -> Outcome[T]:
         return self._engines.current().call(work)
 
     def _tenure(self, claim: Claim, caller: Caller) -> Tenure:

@@ -11,15 +11,13 @@ import weakref
 from collections.abc import Callable
 from functools import partial
 from types import FrameType
-from typing import Any, TypeVar, cast
+from typing import Any, cast
 
 from ._arguments import Claim
 from ._base import BaseClient
 from ._callers import Caller, is_running
 from ._finished import Start
 from ._tenure import Tenure
-
-F = TypeVar("F", bound=Callable[..., Any])
 
 # Each `__exit__` whose `__enter__` may follow, by its `site`.
 exits: dict[object, weakref.ref[partial[Any]]] = {}
@@ -34,7 +32,7 @@ def site(owner: object, depth: int) -> object:
 
 
 def is_helper(frame: FrameType) -> bool:
-    """From Python 3.15, an ExitStack looks methods up through private functions."""
+    """An ExitStack looks methods up through private functions."""
     is_private = frame.f_code.co_name.startswith("_")
     return is_private and frame.f_globals.get("__name__") in ("contextlib", "inspect")
 
@@ -113,6 +111,6 @@ class Exit:
         return leave
 
 
-def guarded(method: F) -> F:
+def guarded[F: Callable[..., Any]](method: F) -> F:
     """Marks `__exit__`. A `with` statement then passes it the keyword `_tenure`."""
     return cast(F, Exit(method))

@@ -6,7 +6,7 @@ from functools import partial
 from inspect import iscoroutinefunction
 from logging import WARNING
 from operator import attrgetter
-from typing import Any, Generic, NamedTuple, TypeVar
+from typing import Any, NamedTuple
 
 from ._arguments import text
 from ._base import BaseClient
@@ -19,8 +19,6 @@ from ._native import Latch, Outcome, in_background, on_this_loop
 from ._session import SILENCE
 from ._tenure import process
 
-T = TypeVar("T")
-
 # With more changes than this waiting, a slow `parse` skips some.
 BACKLOG_MAX = 100
 RETRY_AFTER = 1
@@ -29,7 +27,7 @@ NO_INITIAL: Any = object()
 Keys = dict[bytes, Any]
 
 
-class Version(NamedTuple, Generic[T]):
+class Version[T](NamedTuple):
     value: T
     revision: int
 
@@ -53,7 +51,7 @@ class Follower:
         self.notify()
 
 
-class BaseConfig(Generic[T]):
+class BaseConfig[T]:
     _version: Version[T]
 
     def __init__(

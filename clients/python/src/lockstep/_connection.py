@@ -5,7 +5,7 @@ from collections import defaultdict
 from collections.abc import Callable, Coroutine
 from contextlib import ExitStack, suppress
 from itertools import cycle
-from typing import Any, NamedTuple, TypeVar
+from typing import Any, NamedTuple
 
 from . import _log
 from ._arguments import Settings
@@ -15,8 +15,6 @@ from ._endpoint import Endpoint
 from ._errors import ClientError, RefusedError, UnknownOutcomeError, UnreachableError
 from ._etcd import RANGE, TIME_TO_LIVE, TXN, Fields, Message, Method
 from ._session import SILENCE, Reply, Session
-
-T = TypeVar("T")
 
 ATTEMPT = 2.0
 PAUSE = 0.25
@@ -73,7 +71,7 @@ class Connection:
         self.spawn(self._probe_for_watches())
         self.spawn(self._check_watches())
 
-    def spawn(self, work: Coroutine[Any, Any, T]) -> asyncio.Task[T]:
+    def spawn[T](self, work: Coroutine[Any, Any, T]) -> asyncio.Task[T]:
         task = asyncio.create_task(work)
         self._tasks.add(task)
         task.add_done_callback(self._tasks.discard)

@@ -9,7 +9,7 @@ import selectors
 from collections import deque
 from collections.abc import Awaitable, Callable
 from functools import partial
-from typing import Any, TypeVar
+from typing import Any
 
 from ._arguments import Settings
 from ._clock import RealTimeLoop, monotonic
@@ -30,8 +30,6 @@ from ._native import (
 from ._session import Reply
 from ._stalls import report_stalls
 from ._tenure import Tenure, process
-
-T = TypeVar("T")
 
 INSPECT_EVERY = 0.5
 # Below the 5 ms after which Python takes the GIL from a thread.
@@ -60,7 +58,7 @@ class Selector(BaseSelector):  # type: ignore[misc]
         return ready
 
 
-class Call(Outcome[T]):
+class Call[T](Outcome[T]):
     def __init__(self, work: Callable[[Connection], Awaitable[T]]) -> None:
         super().__init__()
         self._work = work
@@ -94,7 +92,7 @@ class Engine:
         self._start_permits = [None]
         self._wake: Callable[[], None] = lambda: None
 
-    def call(self, work: Callable[[Connection], Awaitable[T]]) -> Outcome[T]:
+    def call[T](self, work: Callable[[Connection], Awaitable[T]]) -> Outcome[T]:
         self.submit(call := Call(work))
         return call
 

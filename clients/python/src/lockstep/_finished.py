@@ -63,7 +63,7 @@ def has_other_tasks() -> bool:
 
 
 def may_have_children() -> bool:
-    if not hasattr(os, "waitid"):  # Windows, and macOS before Python 3.13.
+    if not hasattr(os, "waitid"):  # Windows.
         return True
     try:
         # WNOWAIT leaves a child's exit status for the program to collect.

@@ -94,7 +94,7 @@ class Gateway:
                 self._idle[link] = self._loop.call_later(IDLE_MAX, self._drop, link)
         except OSError as error:
             why = str(error) or "the connection was closed"
-        except (h11.ProtocolError, ParseError, ValueError):  # Their text may quote a secret.
+        except h11.ProtocolError, ParseError, ValueError:  # Their text may quote a secret.
             why = "not a complete etcd reply over HTTP/1.1"
         finally:
             if link and link not in self._idle:

@@ -12,11 +12,9 @@ from contextlib import contextmanager, suppress
 from contextvars import copy_context
 from importlib import import_module
 from math import inf
-from typing import Any, Generic, TypeVar
+from typing import Any
 
 from ._clock import monotonic
-
-T = TypeVar("T")
 
 # gevent raises LoopExit in a wait without a timer, because it cannot see the client's thread.
 SLEEP_MAX = 3600
@@ -69,8 +67,6 @@ def start_thread(work: Callable[[], object]) -> None:
             with suppress(Exception):
                 green.get_hub().destroy(destroy_loop=True)
 
-    if sys.is_finalizing():  # Python 3.11 would wait for ever for the thread to start.
-        raise RuntimeError(NO_ANSWER)
     if green := gevent():
         # The first hub imports modules. If two threads do that, gevent's import locks deadlock.
         if (hub := green.get_hub()).main_hub:
@@ -143,7 +139,7 @@ class Latch:
                 timer.cancel()
 
 
-class Outcome(Latch, Generic[T]):
+class Outcome[T](Latch):
     """A latch with a value or an error."""
 
     value: T

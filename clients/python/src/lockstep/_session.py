@@ -39,7 +39,7 @@ class Reply(asyncio.Future[Message | Failure]):
 class Session:
     """Each failover makes a new session, because a dead connection looks open for minutes."""
 
-    def __init__(self, endpoint: Endpoint, on_failure: Callable[["Session", str], None]) -> None:
+    def __init__(self, endpoint: Endpoint, on_failure: Callable[[Session, str], None]) -> None:
         self.endpoint, self._on_failure = endpoint, on_failure
         self.failure: Failure | None = None
         self.is_open = False

@@ -48,7 +48,7 @@ def process() -> tuple[int, int]:
     return os.getpid(), len(forks)
 
 
-def enclosing() -> list["Tenure"]:
+def enclosing() -> list[Tenure]:
     """The holds under which the caller runs."""
     return [each for each in entered.get() if each.token and each.is_open]
 

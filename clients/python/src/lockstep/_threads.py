@@ -5,7 +5,7 @@ import threading
 from collections.abc import AsyncGenerator, Callable, Generator, Iterable, Iterator, Mapping
 from contextlib import AbstractAsyncContextManager, AbstractContextManager, suppress
 from functools import partial, wraps
-from typing import Any, Self, TypeVar, cast
+from typing import Any, Self, cast
 from zoneinfo import ZoneInfo
 
 from . import aio
@@ -27,9 +27,6 @@ from ._work.job import Job, Run
 from ._work.plan import Instances, View, prefix_of, read_view
 from ._work.record import Missed, Rules
 from ._work.schedule import schedule_of
-
-T = TypeVar("T")
-F = TypeVar("F", bound=Callable[..., Any])
 
 # After Ctrl-C the process may exit, so an interrupted waiter gets this long to leave the queue.
 LEAVE_MAX = 1
@@ -120,7 +117,7 @@ class Lock(BaseLock):
         if kind is None and not tenure.claim.is_term:
             tenure.assert_lasted()
 
-    def __call__(self, function: F) -> F:
+    def __call__[F: Callable[..., Any]](self, function: F) -> F:
         """Holds the lock during each run of a function, an `async def` or a generator."""
         if inspect.iscoroutinefunction(function) or inspect.isasyncgenfunction(function):
             return cast(F, aio.Lock(self._client, self._claim)(cast(Any, function)))
@@ -157,7 +154,7 @@ def end(tenure: Tenure) -> None:
         tenure.report_end()
 
 
-def finished(function: Callable[..., T], result: T) -> T:
+def finished[T](function: Callable[..., T], result: T) -> T:
     """Refuses a result whose code would run after the release, as from a wrapped `async def`."""
     if inspect.iscoroutine(result):
         result.close()
@@ -213,7 +210,7 @@ def run_blocking(recipe: Recipe) -> None:
         recipe.send(None)
 
 
-class Config(BaseConfig[T]):
+class Config[T](BaseConfig[T]):
     """The keys under a prefix as one value that stays current. Leaving `with` closes it."""
 
     def __iter__(self) -> Iterator[T]:
@@ -320,7 +317,7 @@ class Client(BaseClient):
         """Returns the current leader of an election, or `None`."""
         return self._call(partial(read_leader, text("name", name))).result()
 
-    def leaders(self, name: str) -> Generator[Leader | None, None, None]:
+    def leaders(self, name: str) -> Generator[Leader | None]:
         """Yields the current leader or `None`, and then each change, until the client closes.
 
         A slow loop skips to the newest. While the cluster is unreachable, it keeps trying.
@@ -450,7 +447,7 @@ class Client(BaseClient):
         """Like `put`, for a deletion. Returns whether the key existed."""
         return self._call(Write(key, if_revision).delete).result()
 
-    def config(
+    def config[T](
         self, prefix: str, parse: Callable[[dict[str, bytes]], T], *, initial: T = NO_INITIAL
     ) -> Config[T]:
         """Follows the keys under `prefix`. It never shows half of a transaction.

@@ -16,7 +16,7 @@ from collections.abc import (
     Mapping,
 )
 from functools import partial, wraps
-from typing import Any, Self, TypeVar, cast
+from typing import Any, Self, cast
 from zoneinfo import ZoneInfo
 
 from ._arguments import Claim, bytes_of, names_of, permits_of, text
@@ -40,9 +40,6 @@ from ._work.record import Missed, Rules
 from ._work.schedule import schedule_of
 
 __all__ = ["Client", "Config", "Hold", "Lock", "Signal", "connect"]
-
-T = TypeVar("T")
-F = TypeVar("F", bound=Callable[..., Awaitable[Any]])
 
 
 class Signal(BaseSignal):
@@ -160,7 +157,7 @@ class Lock(BaseLock):
 
         return leave()
 
-    def __call__(self, function: F) -> F:
+    def __call__[F: Callable[..., Awaitable[Any]]](self, function: F) -> F:
         """Holds the lock during each run of an `async def`."""
         if inspect.isasyncgenfunction(function) or inspect.isgeneratorfunction(function):
             raise TypeError("A lock cannot decorate this generator. Take the lock inside it.")
@@ -277,7 +274,7 @@ class _Tasks(Host):
         await _end(tenure)
 
 
-class Config(BaseConfig[T]):
+class Config[T](BaseConfig[T]):
     """The keys under a prefix as one value that stays current. Leaving `async with` closes it."""
 
     async def __aiter__(self) -> AsyncIterator[T]:
@@ -373,7 +370,7 @@ class Client(BaseClient):
         """Returns the current leader of an election, or `None`."""
         return await self._call(partial(read_leader, text("name", name))).result_async()
 
-    async def leaders(self, name: str) -> AsyncGenerator[Leader | None, None]:
+    async def leaders(self, name: str) -> AsyncGenerator[Leader | None]:
         """Yields the current leader or `None`, and then each change, until the client closes.
 
         A slow loop skips to the newest. While the cluster is unreachable, it keeps trying.
@@ -468,7 +465,7 @@ class Client(BaseClient):
         """Like `put`, for a deletion. Returns whether the key existed."""
         return await self._call(Write(key, if_revision).delete).result_async()
 
-    async def config(
+    async def config[T](
         self, prefix: str, parse: Callable[[dict[str, bytes]], T], *, initial: T = NO_INITIAL
     ) -> Config[T]:
         """Follows the keys under `prefix`. The arguments are those of `lockstep.Client.config`."""

@@ -47,7 +47,7 @@ describe.runIf(isLong)('a service', { timeout: 600_000 }, () => {
   });
 
   it.each([
-    ['oldest', ['grpcio==1.66.2', ...REQUIRED.map(([, name, least]) => `${name}==${least}`)]],
+    ['oldest', ['grpcio==1.84.0', ...REQUIRED.map(([, name, least]) => `${name}==${least}`)]],
     ['newest', ['grpcio', ...REQUIRED.map(([, name]) => name!)]],
   ])('in Python works with the %s packages, and keeps their versions', async (age, packages) => {
     const project = temporaryDirectory(onTestFinished, 'python-host-');

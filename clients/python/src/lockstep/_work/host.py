@@ -11,7 +11,7 @@ from contextlib import ExitStack, asynccontextmanager, contextmanager, suppress
 from contextvars import copy_context
 from functools import partial
 from logging import ERROR
-from typing import Any, TypeVar
+from typing import Any
 
 from .._arguments import Claim
 from .._base import BaseClient, BaseHold
@@ -29,7 +29,6 @@ from .._log import log
 from .._native import Latch
 from .._tenure import Tenure
 
-T = TypeVar("T")
 Recipe = Coroutine[Any, Any, None]
 
 PAUSE = 1
@@ -109,7 +108,7 @@ class Host(ABC):
             listening.enter_context(stop.calling(partial(ask_to_stop, tenure)))
             try:
                 return await self._take(tenure)
-            except (ClientClosedError, LockLostError):
+            except ClientClosedError, LockLostError:
                 raise Stopped from None
 
         with ExitStack() as listening:
@@ -121,7 +120,7 @@ class Host(ABC):
                 if hold._tenure.is_inherited:  # A forked child must not become an instance.
                     self.stop.set()
 
-    async def persist(self, request: Callable[[], Awaitable[T]], stop: Latch) -> T:
+    async def persist[T](self, request: Callable[[], Awaitable[T]], stop: Latch) -> T:
         """Repeats `request` while the cluster is down or full, but not after `stop`."""
         is_first = True
         while True:
@@ -136,14 +135,14 @@ class Host(ABC):
             is_first = False
             await self.sleep(PAUSE, stop)
 
-    async def send(self, request: Callable[[Connection], Awaitable[T]], *stops: Latch) -> T:
+    async def send[T](self, request: Callable[[Connection], Awaitable[T]], *stops: Latch) -> T:
         with first_of(outcome := self.client._call(request), *stops) as either:
             await self.wait(either)
         if not outcome.is_set:
             raise Stopped
         return outcome.result()
 
-    async def read(self, request: Callable[[Connection], Awaitable[T]], stop: Latch) -> T:
+    async def read[T](self, request: Callable[[Connection], Awaitable[T]], stop: Latch) -> T:
         return await self.persist(partial(self.send, request, stop), stop)
 
     async def sleep(self, seconds: float, stop: Latch) -> None:

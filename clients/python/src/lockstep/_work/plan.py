@@ -38,7 +38,7 @@ class Plan(NamedTuple):
     def is_for(self, count: int, ids: Iterable[str]) -> bool:
         return self.partitions == count and self.shares.keys() == set(ids)
 
-    def balanced(self, count: int, ids: list[str]) -> "Plan":
+    def balanced(self, count: int, ids: list[str]) -> Plan:
         """Even shares with the fewest moves. Those who have most get the larger shares.
 
         So if a third instance joins [0,1,2,3] and [4,5,6], they become [0,1,2], [4,5] and [3,6].
