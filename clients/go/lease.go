@@ -79,8 +79,7 @@ func (p *leasePool) take(c claim, room int) (*lease, string) {
 			confirmed: leaseState{terms: wanted, replaced: make(chan struct{})}}
 		l.inUse, l.end = context.WithCancel(p.connection.open)
 		p.newest[wanted], p.all[l] = l, true
-		p.running.Add(1)
-		go func() { l.run(wanted); p.running.Done() }()
+		p.running.Go(func() { l.run(wanted) })
 	}
 	l.number, l.keys, l.renewers = l.number+1, l.keys+len(c.names), l.renewers+1
 	if room == 0 {

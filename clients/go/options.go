@@ -73,7 +73,7 @@ func (o *Options) endpoints() (all []endpoint, err error) {
 	if o.Endpoints != nil {
 		list = strings.Join(o.Endpoints, ",")
 	}
-	for _, text := range strings.Fields(strings.ReplaceAll(list, ",", " ")) {
+	for text := range strings.FieldsSeq(strings.ReplaceAll(list, ",", " ")) {
 		one, err := parseEndpoint(text, o.TLS.Clone())
 		if err != nil {
 			return nil, err

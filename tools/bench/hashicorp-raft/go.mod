@@ -1,7 +1,8 @@
 module lockstep.invalid/bench/hashicorp-raft
 
-go 1.26.8
+go 1.27
 
+// raft 1.8 needs a go-metrics without the package compat, which raft-boltdb 2.3.1 imports.
 require (
 	github.com/hashicorp/raft v1.7.3
 	github.com/hashicorp/raft-boltdb/v2 v2.3.1

@@ -36,8 +36,7 @@ func Sell(token int64, isHeld func() (bool, error)) error {
 			_, err := tx.Exec(ctx, "UPDATE stock SET books = books - 1")
 			return err
 		})
-		var refusal *pgconn.PgError
-		if errors.As(err, &refusal) && refusal.Code == "LS001" {
+		if refusal, ok := errors.AsType[*pgconn.PgError](err); ok && refusal.Code == "LS001" {
 			return errors.New("refused: a newer holder has written")
 		} else if err != nil {
 			return err

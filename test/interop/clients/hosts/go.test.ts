@@ -5,7 +5,6 @@ import { describe, expect, it } from 'vitest';
 import { temporaryDirectory } from '../../../support/directories.ts';
 import { isLong } from '../../../support/rounds.ts';
 import { run } from '../../../support/tarballs.ts';
-import { TOOLS } from '../../../support/tools.ts';
 import { CLIENTS, useEndpoint } from './checkout.ts';
 
 const MAIN = `package main
@@ -42,22 +41,22 @@ func read() string {
   return os.Args[2]
 }`;
 
-const OLDEST_GO = join(TOOLS, 'go-1.23/bin/go');
+/** The client raises gRPC and what that needs, but not these. */
+const KEPT = /^(go |go\.etcd\.io\/|(sigs\.)?k8s\.io\/)/;
 const ETCD = 'go.etcd.io/etcd/client/v3';
 
 describe.runIf(isLong)('a Go service', { timeout: 1_800_000 }, () => {
   const endpoint = useEndpoint();
 
   it.for([
-    // Its gRPC is older than the client's, so that and what it needs must rise.
-    { module: `${ETCD}@v3.5.17`, go: OLDEST_GO, host: WITH_CLIENTV3, kept: /^go(\.etcd\.io| )/ },
-    { module: `${ETCD}@v3.5.37`, go: 'go', host: WITH_CLIENTV3, kept: /./ },
-    { module: `${ETCD}@v3.6.17`, go: 'go', host: WITH_CLIENTV3, kept: /./ },
-    { module: 'sigs.k8s.io/controller-runtime@v0.19.4', go: 'go', host: WITH_MANAGER, kept: /./ },
-  ])('with $module keeps its versions, and takes a lock', async (row, { onTestFinished }) => {
+    { module: `${ETCD}@v3.5.17`, host: WITH_CLIENTV3 },
+    { module: `${ETCD}@v3.5.37`, host: WITH_CLIENTV3 },
+    { module: `${ETCD}@v3.6.17`, host: WITH_CLIENTV3 },
+    { module: 'sigs.k8s.io/controller-runtime@v0.19.4', host: WITH_MANAGER },
+  ])('with $module keeps that version, and takes a lock', async (row, { onTestFinished }) => {
     const project = temporaryDirectory(onTestFinished, 'go-host-');
     const go = (...args: string[]) =>
-      run(project, 'env', '-u', 'GOROOT', 'CGO_ENABLED=0', row.go, ...args);
+      run(project, 'env', '-u', 'GOROOT', 'CGO_ENABLED=0', 'go', ...args);
     const versions = async () =>
       (await run(project, 'cat', 'go.mod')).match(/^go \S+|(?<=^\t|^require )\S+ v\S+/gm)!;
     writeFileSync(join(project, 'main.go'), MAIN);
@@ -65,7 +64,7 @@ describe.runIf(isLong)('a Go service', { timeout: 1_800_000 }, () => {
     await go('mod', 'init', 'shop');
     await go('get', row.module);
     await go('mod', 'tidy');
-    const before = (await versions()).filter((line) => row.kept.test(line));
+    const before = (await versions()).filter((line) => KEPT.test(line));
 
     writeFileSync(join(project, 'locks.go'), WITH_LOCKSTEP);
     await go('mod', 'edit', '-replace', `lockstep.invalid/lockstep=${join(CLIENTS, 'go')}`);

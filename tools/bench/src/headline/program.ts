@@ -14,5 +14,5 @@ export function buildProgram(folder: string = '.', into: string = PROGRAM): void
       stdio: 'inherit',
     },
   );
-  if (status !== 0) throw new Error('could not build tools/bench/clients; it needs Go 1.26');
+  if (status !== 0) throw new Error('could not build tools/bench/clients; it needs Go 1.27');
 }

@@ -67,7 +67,7 @@ function buildBaseline(): void {
     env: { ...process.env, CGO_ENABLED: '0' },
     stdio: 'inherit',
   });
-  if (status !== 0) throw new Error('could not build tools/bench/hashicorp-raft; it needs Go 1.26');
+  if (status !== 0) throw new Error('could not build tools/bench/hashicorp-raft; it needs Go 1.27');
 }
 
 const median = (values: readonly number[]): number =>
