@@ -11,23 +11,23 @@
   </licenses>
 
   <properties>
-    <maven.compiler.release>17</maven.compiler.release>
+    <maven.compiler.release>25</maven.compiler.release>
     <project.build.sourceEncoding>UTF-8</project.build.sourceEncoding>
     <grpc.version>1.86.0</grpc.version>
-    <protobuf.version>3.25.9</protobuf.version>
+    <protobuf.version>4.37.1</protobuf.version>
   </properties>
 
   <dependencies>
     <dependency>
       <groupId>org.slf4j</groupId>
       <artifactId>slf4j-api</artifactId>
-      <version>2.0.17</version>
+      <version>2.0.20</version>
     </dependency>
     <!-- Only OpenTelemetryTracer uses it. -->
     <dependency>
       <groupId>io.opentelemetry</groupId>
       <artifactId>opentelemetry-api</artifactId>
-      <version>1.0.1</version>
+      <version>1.69.1</version>
       <optional>true</optional>
     </dependency>
     <!-- The jar has its own copy of these five. Being optional keeps them out of a user's build. -->
@@ -42,10 +42,17 @@
       <artifactId>grpc-protobuf-lite</artifactId>
       <version>${grpc.version}</version>
       <optional>true</optional>
+      <!-- The lite runtime uses sun.misc.Unsafe, for which the JVM prints a warning. -->
+      <exclusions>
+        <exclusion>
+          <groupId>com.google.protobuf</groupId>
+          <artifactId>protobuf-javalite</artifactId>
+        </exclusion>
+      </exclusions>
     </dependency>
     <dependency>
       <groupId>com.google.protobuf</groupId>
-      <artifactId>protobuf-javalite</artifactId>
+      <artifactId>protobuf-java</artifactId>
       <version>${protobuf.version}</version>
       <optional>true</optional>
     </dependency>
@@ -64,7 +71,7 @@
     <dependency>
       <groupId>org.junit.jupiter</groupId>
       <artifactId>junit-jupiter</artifactId>
-      <version>5.14.5</version>
+      <version>6.1.3</version>
       <scope>test</scope>
     </dependency>
   </dependencies>
@@ -82,13 +89,25 @@
     </resources>
     <plugins>
       <plugin>
+        <artifactId>maven-enforcer-plugin</artifactId>
+        <version>3.8.0</version>
+        <configuration>
+          <rules><requireMavenVersion><version>3.10</version></requireMavenVersion></rules>
+        </configuration>
+        <executions>
+          <execution>
+            <goals><goal>enforce</goal></goals>
+          </execution>
+        </executions>
+      </plugin>
+      <plugin>
         <groupId>io.github.ascopes</groupId>
         <artifactId>protobuf-maven-plugin</artifactId>
-        <version>3.10.2</version>
+        <version>5.1.14</version>
         <configuration>
-          <protocVersion>${protobuf.version}</protocVersion>
+          <protoc>${protobuf.version}</protoc>
           <sourceDirectories><sourceDirectory>src/main/proto</sourceDirectory></sourceDirectories>
-          <liteOnly>true</liteOnly>
+          <embedSourcesInClassOutputs>false</embedSourcesInClassOutputs>
           <ignoreProjectDependencies>true</ignoreProjectDependencies>
         </configuration>
         <executions>
@@ -99,18 +118,36 @@
       </plugin>
       <plugin>
         <artifactId>maven-compiler-plugin</artifactId>
-        <version>3.13.0</version>
+        <version>3.16.0</version>
         <configuration>
           <compilerArgs><arg>-Xlint:all</arg></compilerArgs>
         </configuration>
+        <executions>
+          <!-- protoc's code has lint warnings, so it is compiled apart. -->
+          <execution>
+            <id>wire</id>
+            <phase>process-sources</phase>
+            <goals><goal>compile</goal></goals>
+            <configuration>
+              <includes><include>lockstep/wire/**</include></includes>
+              <compilerArgs><arg>-Xlint:none</arg></compilerArgs>
+            </configuration>
+          </execution>
+          <execution>
+            <id>default-compile</id>
+            <configuration>
+              <excludes><exclude>lockstep/wire/**</exclude></excludes>
+            </configuration>
+          </execution>
+        </executions>
       </plugin>
       <plugin>
         <artifactId>maven-surefire-plugin</artifactId>
-        <version>3.5.2</version>
+        <version>3.7.0</version>
       </plugin>
       <plugin>
         <artifactId>maven-jar-plugin</artifactId>
-        <version>3.4.2</version>
+        <version>3.5.1</version>
         <configuration>
           <!-- Otherwise, a second build would rename the renamed classes. -->
           <forceCreation>true</forceCreation>
@@ -158,6 +195,7 @@
               <excludes>
                 <exclude>com/cronutils/*.properties</exclude>
                 <exclude>com/cronutils/validation/**</exclude>
+                <exclude>core/**</exclude>
                 <exclude>google/**</exclude>
                 <exclude>META-INF/*.properties</exclude>
                 <exclude>META-INF/native-image/**</exclude>

@@ -20,7 +20,7 @@ mvn -q -B -f "$client" -Dmaven.compiler.failOnWarning -Dmaven.test.skip package 
 cp "$client"/target/lockstep-client-*.jar "$part/lockstep-java/lockstep-client.jar"
 scenarios=$part/lockstep-java-scenarios
 mvn -q -B -f java dependency:copy-dependencies -DoutputDirectory="$scenarios"
-javac -J-XX:TieredStopAtLevel=1 -J-XX:+UseSerialGC --release 17 -proc:none \
+javac -J-XX:TieredStopAtLevel=1 -J-XX:+UseSerialGC --release 25 -proc:none \
   -cp "$part/lockstep-java/*:$scenarios/*" -d "$scenarios" java/*.java
 echo "$sum" >"$scenarios/sum"
 rm -rf "$tools"/lockstep-java{,-scenarios}

@@ -14,8 +14,7 @@ export async function buildMavenProject(
     <modelVersion>4.0.0</modelVersion>
     <groupId>shop</groupId><artifactId>shop</artifactId><version>1</version>
     <properties>
-      <maven.compiler.source>17</maven.compiler.source>
-      <maven.compiler.target>17</maven.compiler.target>
+      <maven.compiler.release>25</maven.compiler.release>
     </properties>
     <dependencies>${dependencies}</dependencies>
   </project>`;

@@ -34,7 +34,6 @@ const JAVA = java(
   [jars('lockstep-java'), jars('lockstep-java-scenarios'), JAVA_CLASSES],
   'Scenarios',
 );
-const JAVA_21 = join(TOOLS, 'java-21/bin/java');
 const IN_NODE: Feature[] = ['users', 'step-down requests', 'cancelled waits'];
 const ALL: Feature[] = [...IN_NODE, 'cancelled work', 'telemetry'];
 
@@ -48,9 +47,7 @@ export const LANGUAGES: readonly Language[] = [
   // It is built with the race detector, which reports on stderr.
   ...language('Go', GO, [GO], ALL),
   ...language('Java', JAVA_CLASSES, JAVA, ALL),
-  ...(isLong
-    ? language('Java on virtual threads', JAVA_21, [JAVA_21, ...JAVA.slice(1), 'virtual'], ALL)
-    : []),
+  ...(isLong ? language('Java on virtual threads', JAVA_CLASSES, [...JAVA, 'virtual'], ALL) : []),
 ];
 
 /** The recipes' scenarios wait for real time. In a short run, mixed-recipes.test.ts has the others. */

@@ -43,8 +43,7 @@ function writePom(project: string, libraries: string[], plugin: string, parent =
   const pom = `<project>
     <modelVersion>4.0.0</modelVersion>${parent}${coordinates('shop:shop:1')}
     <properties>
-      <maven.compiler.source>17</maven.compiler.source>
-      <maven.compiler.target>17</maven.compiler.target>
+      <maven.compiler.release>25</maven.compiler.release>
       <start-class>shop.Service</start-class>
     </properties>
     <dependencies>${dependencies.join('')}</dependencies>

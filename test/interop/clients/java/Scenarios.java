@@ -275,10 +275,7 @@ public class Scenarios {
 
   public static void main(String[] args) throws Exception {
     var words = new ArrayList<>(List.of(args));
-    if (words.remove("virtual")) {
-      var builder = Thread.class.getMethod("ofVirtual").invoke(null);
-      threads = (ThreadFactory) Class.forName("java.lang.Thread$Builder").getMethod("factory").invoke(builder);
-    }
+    if (words.remove("virtual")) threads = Thread.ofVirtual().factory();
     if (!words.isEmpty()) job(words.get(1), words.get(2), words.get(3));
 
     // The logger keeps the stream that it finds at its start.

@@ -234,7 +234,7 @@ final class Contender {
     if (heirsKey != null) request.addSuccess(get(heirsKey));
     var isRepeated = new AtomicBoolean();
     var plan = connection.plan();
-    plan.timeout = Math.min(Math.max(lease.state.expiresAt() - now(), LEAVE_MIN), LEAVE_MAX);
+    plan.timeout = Math.clamp(lease.state.expiresAt() - now(), LEAVE_MIN, LEAVE_MAX);
     plan.onUnanswered = () -> isRepeated.set(true);
     boolean isInterrupted = Thread.interrupted(); // Interrupted work must still release.
     try {
