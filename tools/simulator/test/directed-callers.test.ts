@@ -13,8 +13,8 @@ import { RedisConnection, RespError, type RespValue } from '../src/workload/redi
 import { World } from '../src/world.ts';
 
 /** Three members without faults. */
-function started(more = {}) {
-  const world = new World(1);
+function started(more = {}, seed = 1) {
+  const world = new World(seed);
   const settings = { ...SCENARIOS.stranded.settings(world), members: 3, electionMs: 1000, ...more };
   const stage = new Stage(world, settings, []);
   const wait = (ms: number): void => {
@@ -131,18 +131,22 @@ it("a ZooKeeper holder relies on its session's last third only while it is conne
   expect(beliefs).toEqual([true, false]);
 });
 
-it('gives a live worker the job that is pushed while the leader is dead and still connected', () => {
-  const { stage, wait, ask, leader, follower } = started();
-  ask(leader, 'BRPOP jobs 10');
-  wait(300);
-  const worker = ask(follower, 'BRPOP jobs 10');
-  wait(300);
-  stage.wires.silently(() => leader.crash(true));
-  wait(800);
-  ask(follower, 'LPUSH jobs one');
-  wait(5000);
-  expect(worker.reply).toEqual(['jobs', 'one']);
-});
+// The seed decides who wins the election, and when.
+it.each([1, 2, 3, 4])(
+  'gives a live worker the job that is pushed while the leader is dead and still connected (%i)',
+  (seed) => {
+    const { stage, wait, ask, leader, follower } = started({}, seed);
+    ask(leader, 'BRPOP jobs 10');
+    wait(300);
+    const worker = ask(follower, 'BRPOP jobs 10');
+    wait(300);
+    stage.wires.silently(() => leader.crash(true));
+    wait(800);
+    ask(follower, 'LPUSH jobs one');
+    wait(5000);
+    expect(worker.reply).toEqual(['jobs', 'one']);
+  },
+);
 
 describe('a Redis pipeline', () => {
   function connected(more = {}) {

@@ -379,9 +379,9 @@ export const LATE_REQUESTS: readonly Mutant[] = [
   },
   {
     name: 'pipeline-keeps-its-end',
-    title: 'the writes after a withdrawn one are applied',
-    scenario: 'unseen-close',
-    killedBy: ['PipelineOrder'],
+    title: 'the writes after a dropped one are applied',
+    scenario: 'closed-pipeline',
+    killedBy: ['NoHoles'],
     edits: [
       {
         file: `${REPLICA}/requests/caller-reports.ts`,

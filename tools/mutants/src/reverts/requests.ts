@@ -295,6 +295,15 @@ export const REQUESTS: readonly Revert[] = [
     ],
   },
   {
+    name: 'departed-pipeline-sent',
+    ...asMutant('departed-caller-resent'),
+    test: {
+      file: 'packages/replica/test/late-requests.test.ts',
+      name: 'is withdrawn with its pipeline',
+    },
+    failure: /to deeply equal \[ 'sent and closed' \]/,
+  },
+  {
     name: 'waits-held-in-an-outage',
     ...asMutant('held-wait-outlasts-limit'),
     test: {
