@@ -135,6 +135,7 @@ export const LONG_ONLY: readonly string[] = inTest(
   'interop/soak/crowd',
   'interop/zookeeper/charsets',
   'interop/zookeeper/clickhouse',
+  'interop/zookeeper/curator/curator',
   'interop/zookeeper/cut-over',
   'interop/zookeeper/ensemble',
   'interop/zookeeper/hbase/hbase',
@@ -222,4 +223,5 @@ export const BUSY: readonly string[] = inTest(
   'interop/redis-bullmq',
   'interop/redis-growing-scripts',
   'interop/redis/job-libraries/backlog/backlog',
+  'interop/zookeeper/curator/curator',
 );
