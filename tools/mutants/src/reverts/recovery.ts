@@ -19,7 +19,11 @@ export const RECOVERY: readonly Revert[] = [
   {
     name: 'damaged-twice',
     title: 'the repair of a second damage gives a member its vote back',
-    failure: /^LeaderCompleteness:/,
+    test: {
+      file: 'packages/storage/test/wal-salvage.test.ts',
+      name: 'while earlier damage is not repaired',
+    },
+    failure: /isComplete: true } to match object .* isComplete: false/,
     edits: [
       {
         file: 'packages/storage/src/wal/salvage-survey.ts',
