@@ -329,6 +329,16 @@ const TABLE = {
     ...callers(() => ({ ...DEFAULT_TIMEOUTS, programs: ['exiter'], kinds: ['pause'] })),
     reaches: ['exits in a pause: pop', 'exits in a pause: release'],
   },
+  'strict-pop': {
+    weight: 2,
+    ...callers(() => ({
+      ...DEFAULT_TIMEOUTS,
+      isStrict: true,
+      programs: ['popAndClose'],
+      kinds: ['cut and reset'],
+    })),
+    reaches: ['pops given up in a cut', 'command of a departed caller withdrawn'],
+  },
   'shared-status': {
     weight: 1,
     ...callers(() => ({

@@ -26,7 +26,8 @@ export const LATE_REQUESTS: readonly Mutant[] = [
   {
     name: 'departed-caller-resent',
     title: 'the command of a caller that has gone is sent again',
-    killedBy: LATE_EFFECT,
+    scenario: 'strict-pop',
+    killedBy: ['NoJobLost'],
     edits: [
       {
         file: `${REPLICA}/requests/forwarder.ts`,

@@ -1,8 +1,10 @@
 // Redis programs whose member is cut off from the others.
 import { CLOCK_RATE_MIN } from '../clock.ts';
+import { leaderOf } from '../faults/leader.ts';
 import { type RedisConnection, RespError } from '../workload/redis-connection.ts';
 import { type Caller, LIMIT_MS_MIN } from './caller.ts';
 import type { Task } from './task.ts';
+import { PATIENCE_MS } from './values.ts';
 
 const SEND_EVERY_MS = 50;
 
@@ -45,6 +47,40 @@ export function* appendAndClose(caller: Caller): Task {
     const list = yield* caller.insist(() => caller.redis('LRANGE', key, '0', '-1'));
     if (!isRefused && (list as string[]).some((item, at) => item !== `${at}`))
       stage.world.fail('PipelineOrder', `${key} holds ${list}`);
+  }
+}
+
+/**
+ * NoJobLost: a pop waits in a follower that is cut off, and its caller closes before the cut ends.
+ * Under the rule `strict`, apply would not undo that pop, so the follower must withdraw it.
+ */
+export function* popAndClose(caller: Caller): Task {
+  const { stage, stream, name } = caller;
+  const { world, faults } = stage;
+  caller.limitMs = PATIENCE_MS;
+  for (let round = 0; !faults.areOver; round++) {
+    const key = `${name}:${round}`;
+    yield* stage.sleep(stream.exponential(200) + faults.remainingMs);
+    const jobs = yield* caller.insist(() => caller.redis('LPUSH', key, 'job'));
+    // A leader would log the pop while its caller still waits.
+    const follower = stream.pick(
+      stage.members.filter(({ node }) => node !== leaderOf(stage.nodes)),
+    );
+    const [worker, sinceMs] = [yield* caller.connect(follower), world.nowMs];
+    // A longer cut would end the follower's lease, which also drops the pop.
+    faults.aim(follower.node, stream.between(1000, 2000));
+    yield* stage.sleep(100);
+    if (!faults.wasCutOff(follower.node, sinceMs, 0)) {
+      worker.close();
+      continue;
+    }
+    worker.ask(['LPOP', key], () => {});
+    yield* stage.sleep(stream.below(LIMIT_MS_MIN));
+    worker.close();
+    yield* stage.sleep(faults.remainingMs);
+    stage.oracle.count('pops given up in a cut');
+    if ((yield* caller.insist(() => caller.redis('LLEN', key))) !== jobs)
+      world.fail('NoJobLost', `a pop that was given up at n${follower.node.id} has taken ${key}`);
   }
 }
 

@@ -9,7 +9,7 @@ import type { AimedFault } from './aimed-faults.ts';
 import { Caller } from './caller.ts';
 import { waitForComeback } from './comeback.ts';
 import { Contest, enterAndLeave } from './contest.ts';
-import { appendAndClose, waitAndIdle, writeBehindRead } from './cut-off.ts';
+import { appendAndClose, popAndClose, waitAndIdle, writeBehindRead } from './cut-off.ts';
 import { finalizeAfterSilentDeath } from './finalizer.ts';
 import { Jobs } from './jobs.ts';
 import { giveUpInLongAbsence } from './long-absence.ts';
@@ -54,6 +54,7 @@ const PROGRAMS: Record<string, Program> = {
   exiter: alone(sendAndExit),
   writeBehindRead: alone(writeBehindRead),
   appendAndClose: alone(appendAndClose),
+  popAndClose: alone(popAndClose),
   waitAndIdle: alone(waitAndIdle),
   writeAfterExpiry: alone(writeAfterExpiry),
   createInSequence: alone(createInSequence),
