@@ -28,7 +28,7 @@ function startClient(name: string, open: Open): GapClient {
   const failures: string[] = [];
   let stopping = false;
   const run = async (): Promise<void> => {
-    for (let n = 0; !stopping; ) {
+    for (let n = 0; !stopping;) {
       const connection = await open().catch(() => undefined);
       if (connection === undefined) {
         await pass(50);

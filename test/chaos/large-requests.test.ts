@@ -20,7 +20,7 @@ let cluster: Cluster;
 
 /** Fails if a lease ends, also by the holder's own clock: it counts from its last request. */
 async function keepRenewing(renew: () => Promise<boolean>, isOver: () => boolean): Promise<void> {
-  for (let confirmedMs = performance.now(), isLast = false; !isLast; ) {
+  for (let confirmedMs = performance.now(), isLast = false; !isLast;) {
     await pass(Math.max(0, LEASE_MS / 3 - (performance.now() - confirmedMs)));
     isLast = isOver();
     const sentMs = performance.now();

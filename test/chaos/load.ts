@@ -62,13 +62,13 @@ export function startWriter(name: string, open: () => Promise<Connection>): Writ
   const journal: Journal = { acknowledged: [], unknown: [], history: [] };
   let stopping = false;
   const run = async (): Promise<void> => {
-    for (let n = 0; !stopping; ) {
+    for (let n = 0; !stopping;) {
       const connection = await open().catch(() => undefined);
       if (connection === undefined) {
         await new Promise((resolve) => setTimeout(resolve, 50));
         continue;
       }
-      for (let broken = false; !stopping && !broken; ) {
+      for (let broken = false; !stopping && !broken;) {
         if (pauseMs > 0) await pass(pauseMs);
         const key = `${name}-${++n}`;
         const base = { client: name, ...connection.operation(key), call: monotonicNs() };

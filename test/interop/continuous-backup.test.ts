@@ -198,7 +198,7 @@ describe.runIf(testsWithS3)('a continuous backup to S3', () => {
       const member = restored.members[0]!;
       const kept = new Set<string>();
       for (const protocol of Object.keys(protocols)) {
-        for (let after: string | undefined = ''; after !== undefined; ) {
+        for (let after: string | undefined = ''; after !== undefined;) {
           const query = new URLSearchParams({ protocol, flat: '1', ...(after && { after }) });
           const page = JSON.parse(await ask(member.ports.admin, 'GET', `/api/keys?${query}`));
           for (const { key } of page.entries) kept.add(key.replace(/^\//, ''));

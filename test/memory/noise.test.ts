@@ -47,7 +47,7 @@ class Noise {
 
   async #run(client: Redis, member: number, startedAt: number): Promise<void> {
     const rate = WRITES_PER_SECOND / this.#clients.length / 1000;
-    for (let sent = 0; !this.#stopping; ) {
+    for (let sent = 0; !this.#stopping;) {
       if (sent > (performance.now() - startedAt) * rate) {
         await pass(5);
         continue;

@@ -37,7 +37,7 @@ describe('keys and leases at the admin port', () => {
     post({ protocol, key, action: 'put', value: { text }, ...more });
   const pages = async (query) => {
     const keys: string[] = [];
-    for (let after = ''; ; ) {
+    for (let after = ''; ;) {
       const { entries, next } = await get('keys', { ...query, after });
       keys.push(...entries.map(({ key }) => key));
       if (next === undefined) return keys;

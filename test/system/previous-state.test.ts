@@ -154,7 +154,7 @@ for (const release of RUN_RELEASES) {
       const build = CURRENT;
       const after = open(build, release);
       const commands = new Commands(table);
-      for (let applied = 0; applied < 10_000; ) {
+      for (let applied = 0; applied < 10_000;) {
         const argv = commands.next();
         const spec = table.resolveCommand(argv, release.featureLevel);
         // An adapter of that release would not have let it into the log.

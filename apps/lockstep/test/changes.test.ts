@@ -319,7 +319,7 @@ it('pages through one large transaction, and notices the loss of any of its file
     ...Array.from({ length: 40 }, (_, i) => [`/c/${i}`, 'x'.repeat(1500)]).flat(),
   );
   const keys: string[] = [];
-  for (let before = ''; before !== undefined; ) {
+  for (let before = ''; before !== undefined;) {
     const page = await get(`changes?protocol=redis&prefix=/c/&limit=7&before=${before}`);
     keys.push(...page.changes.map(({ key }) => key));
     before = page.next;
@@ -376,7 +376,7 @@ it('lists, pages and rolls back across the rise to level 8', async () => {
   await etcd.put('/c/b', 'h');
   for (const limit of [2, 4, 100]) {
     const seen: string[] = [];
-    for (let before = ''; before !== undefined; ) {
+    for (let before = ''; before !== undefined;) {
       const page = await get(`changes?prefix=/c/&limit=${limit}&before=${before}`);
       seen.push(...page.changes.map(({ reason, client }) => reason ?? client.protocol));
       before = page.next;

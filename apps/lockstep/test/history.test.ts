@@ -238,7 +238,7 @@ it.each([1, 2, 3])('pages through the same holds as a plain filter: seed %i', as
       limit: 2 + pick(9),
     });
     const found: string[] = [];
-    for (let before = ''; before !== undefined; ) {
+    for (let before = ''; before !== undefined;) {
       const { holds, gaps, next } = await get(`history?${query}&before=${before}`);
       expect(gaps).toEqual([]);
       found.push(...holds.map((one) => `${one.holder} ${one.end?.kind ?? 'held'}`));

@@ -188,7 +188,7 @@ describe('a tenant at the admin port', () => {
     for (const key of ['/pay/1', 'shared/a/1', 'shared/b/1', 'shared/c/1']) await etcd.put(key, '');
     const paged = async (query: string): Promise<string[]> => {
       const keys = [];
-      for (let after = ''; after !== undefined; ) {
+      for (let after = ''; after !== undefined;) {
         const { entries, next } = await read(`keys?protocol=etcd&limit=1&after=${after}&${query}`);
         keys.push(...entries.map(({ key }) => key));
         after = next;

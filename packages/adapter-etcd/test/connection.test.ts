@@ -132,7 +132,7 @@ class TestSocket extends Duplex {
   /** What frames of this type were sent, each as its flags, stream and body. */
   frames(type: number): { id: number; body: Buffer }[] {
     const frames: { id: number; body: Buffer }[] = [];
-    for (let at = 0; at < this.sent.length; ) {
+    for (let at = 0; at < this.sent.length;) {
       const end = at + 9 + this.sent.readUIntBE(at, 3);
       const id = this.sent.readUInt32BE(at + 5);
       if (this.sent[at + 3] === type) frames.push({ id, body: this.sent.subarray(at + 9, end) });

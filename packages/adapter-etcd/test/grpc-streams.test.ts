@@ -27,7 +27,7 @@ const stream = (headers?: Record<string, string>) => open(session, LEASE.keepAli
 /** Leases named in the answers, one after the other. */
 function leasesIn(body: Buffer): number[] {
   const leases: number[] = [];
-  for (let at = 0; at < body.length; ) {
+  for (let at = 0; at < body.length;) {
     const end = at + 5 + body.readUInt32BE(at + 1);
     leases.push(Number(LeaseKeepAliveResponse.decode(body.subarray(at + 5, end)).ID));
     at = end;

@@ -39,7 +39,7 @@ it('streams a range at an old revision in parts of about 1 MiB', async () => {
   const stream = server.stream(KV.rangeStream);
   stream.send({ ...all, revision });
   stream.raw.end();
-  for (let rows = 0; rows < 100; ) {
+  for (let rows = 0; rows < 100;) {
     const { kvs, count } = (await stream.next()).rangeResponse!;
     expect(kvs.length * value.length).toBeLessThan(1.2 * MIB);
     rows += kvs.length;

@@ -190,7 +190,7 @@ function requestOf(group: Group, query: Query, form: string): RangeRequest {
 /** Reads up to three pages. As in Kubernetes, later pages name the revision of the first. */
 async function pagesOf(form: string, first: RangeRequest) {
   const pages = [];
-  for (let request = first; ; ) {
+  for (let request = first; ;) {
     const response = await FORMS[form]!(request);
     pages.push({ form, request, response });
     if (!response.more || pages.length === 3) return pages;

@@ -44,8 +44,7 @@ import type { PortMode, Wire } from './wire/wire.ts';
 
 /** `host:port`. A port with credentials uses TLS. */
 type PortAddress =
-  | string
-  | { readonly address: string; readonly credentials?: Credentials | undefined };
+  string | { readonly address: string; readonly credentials?: Credentials | undefined };
 
 export interface RedisServerOptions {
   readonly replica: Replica;

@@ -152,7 +152,7 @@ export class Client implements Wire {
 
   /** Reads at least `count` of the bytes that were written while it was stalled. */
   read(count: number): void {
-    for (let left = count; left > 0 && this.#unread.length > 0; ) {
+    for (let left = count; left > 0 && this.#unread.length > 0;) {
       const bytes = this.#unread.shift()!;
       this.#input.push(bytes);
       this.#unsent -= bytes.length;

@@ -15,7 +15,7 @@ it('gathers and writes long lists of locks over many iterations, one list at a t
   function count(): void {
     work.set(iteration, (work.get(iteration) ?? 0) + 1);
     // Slices are measured in time, so a row must take some on a fast machine too.
-    for (const endMs = performance.now() + 0.003; performance.now() < endMs; );
+    for (const endMs = performance.now() + 0.003; performance.now() < endMs;);
   }
   const row = (i: number) =>
     ({ door: 'redis', name: `lock-${i}`, holder: 'me', leaseMsLeft: 1, waiters: 0 }) as const;

@@ -144,7 +144,7 @@ export class ArchivedWorld {
     };
     const file = await readAll(content(snapshot));
     const view = readBackup((at, length) => file.subarray(at, at + length));
-    for (let more = true; more; ) {
+    for (let more = true; more;) {
       view.next(0, (_, rows) => {
         more = rows.length > 0;
         for (const { key, value } of rows) if (key.length > 1) machine.load(key, value);

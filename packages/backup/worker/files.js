@@ -74,7 +74,7 @@ const calls = {
   },
   write: (path, offset, bytes, isSynced) =>
     withFile(path, 'r+', async (file) => {
-      for (let at = 0; at < bytes.length; ) {
+      for (let at = 0; at < bytes.length;) {
         at += (await file.write(bytes, at, bytes.length - at, offset + at)).bytesWritten;
       }
       if (isSynced) await file.sync();

@@ -108,8 +108,7 @@ export interface Instance {
 }
 
 export type Write =
-  | { readonly put: string; readonly value: string | Uint8Array }
-  | { readonly delete: string };
+  { readonly put: string; readonly value: string | Uint8Array } | { readonly delete: string };
 
 export interface WriteOptions extends CancelOptions {
   /** Write only if the key's `Entry` still has this revision. 0: only if the key does not exist. */

@@ -42,9 +42,7 @@ interface Put {
 }
 
 export type Operation =
-  | { range: RangeRequest }
-  | { put: Put }
-  | { delete: { key: Buffer; prevKv?: boolean } };
+  { range: RangeRequest } | { put: Put } | { delete: { key: Buffer; prevKv?: boolean } };
 
 /** Always a comparison for equality. */
 type Compare = KeyRange & { target: number } & (

@@ -50,7 +50,7 @@ export async function updateObject<Content extends object>(
   const token = parseToken(tokenLike);
   const id = newWriteId();
   let base = await read(client, key);
-  for (let refusals = 0; ; ) {
+  for (let refusals = 0; ;) {
     checkToken(key, token, base?.token ?? 0);
     const json = serialize(key, await change(base?.content as Content | undefined), token);
     const body = appendWriteIds(json, [...(base?.writeIds ?? []), id]);

@@ -41,7 +41,7 @@ export function directoryFiles(directory: string): JournalFiles {
       last = { name, file: await open(path(name), offset === 0 ? 'w' : 'r+', 0o600) };
     }
     const { file } = last;
-    for (let at = 0; at < bytes.length; ) {
+    for (let at = 0; at < bytes.length;) {
       at += (await file.write(bytes, at, bytes.length - at, offset + at)).bytesWritten;
     }
   }

@@ -212,7 +212,7 @@ export class Journal {
     this.#digests.settle(this.#open.cursor);
     const { number, records } = this.#open;
     if (!(await this.#inTurn(() => paced(visitAll(records, scan))))) return [];
-    for (let below = number; ; ) {
+    for (let below = number; ;) {
       const segment = await paced(this.#nextWanted(scan, below));
       if (segment === undefined) return [];
       const isLate = performance.now() > scan.deadlineMs;

@@ -236,7 +236,7 @@ export class SegmentStore {
   #busiest(): Segment[] | undefined {
     const { segments } = this;
     let end = segments.length;
-    for (let spared = 0; end > MERGED && spared < this.#budget / 4; ) {
+    for (let spared = 0; end > MERGED && spared < this.#budget / 4;) {
       spared += this.#cost(segments[--end]!);
     }
     const keepsChanges = changeBytesOf(segments) <= this.#budget * CHANGES_SHARE;

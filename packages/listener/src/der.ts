@@ -9,7 +9,7 @@ export interface Element {
 /** The elements that follow each other in `bytes`. Throws when they do not fill it exactly. */
 export function elementsOf(bytes: Buffer): Element[] {
   const elements: Element[] = [];
-  for (let at = 0; at < bytes.length; ) {
+  for (let at = 0; at < bytes.length;) {
     const tag = bytes.readUInt8(at);
     let length = bytes.readUInt8(at + 1);
     at += 2;

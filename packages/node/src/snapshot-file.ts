@@ -113,7 +113,7 @@ class Reader {
 
   async #fill(count: number): Promise<void> {
     const buffer = Buffer.allocUnsafe(Math.min(count, this.remaining));
-    for (let at = this.#buffer.copy(buffer); at < buffer.length; ) {
+    for (let at = this.#buffer.copy(buffer); at < buffer.length;) {
       const { bytesRead } = await this.#file.read(buffer, at, buffer.length - at);
       if (bytesRead === 0) throw damaged(`${this.#path} is damaged: it ends early`);
       at += bytesRead;

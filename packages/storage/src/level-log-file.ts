@@ -14,7 +14,7 @@ export function maskedChecksum(bytes: Uint8Array): number {
 /** The records of a log or a MANIFEST. With `verify`, stops before the first damaged one. */
 export function* logRecords(file: Buffer, verify = false): Generator<Buffer> {
   let pieces: Buffer[] = [];
-  for (let at = 0; at + HEADER_BYTES <= file.length; ) {
+  for (let at = 0; at + HEADER_BYTES <= file.length;) {
     const left = BLOCK_BYTES - (at % BLOCK_BYTES);
     const type = file[at + 6]!;
     if (left < HEADER_BYTES || (type === 0 && !verify)) {

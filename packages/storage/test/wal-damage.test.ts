@@ -168,7 +168,7 @@ describe('write-ahead log and unsynced sectors', () => {
     world.append({ entries: testEntries(3, 6, 1, 700) });
     const written = inode.read(0, inode.size);
     const from = Math.ceil(size / 8) * 8;
-    for (let at = from; at < from + 4000; ) {
+    for (let at = from; at < from + 4000;) {
       const length = 512 - (at % 512);
       if (!kept(Math.floor(at / 512) - Math.floor(from / 512))) {
         inode.write(at, new Uint8Array(length));

@@ -35,7 +35,7 @@ export class EtcdLease extends Actor {
         return {};
       });
     }
-    for (let gone = false; !gone && !this.stage.stopping; ) {
+    for (let gone = false; !gone && !this.stage.stopping;) {
       await pass(100);
       const { kvs } = await etcd.range({ key: Buffer.from(key) }, 4000);
       gone = kvs.length === 0;

@@ -18,7 +18,7 @@ export class RedisLease extends RedisActor {
       }));
       if (told !== undefined && told.result !== true) return;
     }
-    for (let gone = false; !gone && !this.stage.stopping; ) {
+    for (let gone = false; !gone && !this.stage.stopping;) {
       await pass(50);
       gone = (await this.call('GET', key)) === null;
       if (gone) this.note({ op: 'gone', key }, {});

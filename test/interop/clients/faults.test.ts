@@ -84,7 +84,7 @@ describe.runIf(isLong)('all clients', () => {
     await faulty.inject('freeze', follower);
     const loops = all.map(async (one) => {
       const slow = [];
-      for (const end = performance.now() + 15_000; performance.now() < end; ) {
+      for (const end = performance.now() + 15_000; performance.now() < end;) {
         const waitedMs = await cycle(one);
         if (waitedMs > 1500) slow.push(waitedMs);
       }

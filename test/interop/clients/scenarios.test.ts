@@ -604,7 +604,7 @@ it('all clients take turns on one lock, also on a bridged one', async () => {
       calls.push((await program.connect(name, { endpoints })).lock());
       await expect.poll(queue).toHaveLength(calls.length);
     }
-    for (let last = 0; calls.length > 0; ) {
+    for (let last = 0; calls.length > 0;) {
       const holder = calls.shift()!;
       expect(await holder.holds()).toBeGreaterThan(last);
       last = await holder.holds();

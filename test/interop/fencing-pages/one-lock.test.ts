@@ -64,7 +64,7 @@ describe.runIf(isLong)('the five guides', { timeout: 900_000 }, () => {
     const shop = await shops.open('etcd', onTestFinished);
     const left = new Set(await queueUp(shop));
     const holders = () => [...left].filter(({ prompts }) => prompts.length > 0);
-    for (let last = 0; left.size > 0; ) {
+    for (let last = 0; left.size > 0;) {
       await until(() => holders().length > 0, 90_000);
       const holder = holders()[0]!;
       expect(await holder.holds()).toBeGreaterThan(last);

@@ -94,7 +94,7 @@ for (const [shape, take] of Object.entries(SHAPES)) {
           await sleep(5);
         };
         // The last request follows the cut-over.
-        for (let isLast = false; !isLast; ) {
+        for (let isLast = false; !isLast;) {
           isLast = isDone;
           await timed(['SET', `probe:${id}`, 'me', 'NX', 'PX', '30000'], '+OK');
           await timed(['EVALSHA', sha, '1', `probe:${id}`, 'me'], ':1');

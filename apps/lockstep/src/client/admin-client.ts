@@ -39,7 +39,7 @@ export async function askAny<T>(
 ): Promise<T> {
   const failures: AdminFailure[] = [];
   // A member may also fail in the middle of its answer.
-  for (let left = addresses; left.length > 0; ) {
+  for (let left = addresses; left.length > 0;) {
     const opened = await openFirst(left, path, withinMs, failures);
     if (opened === undefined) break;
     try {
@@ -91,7 +91,7 @@ export async function sendAny<T>(
   withinMs = CHANGE_MS_MAX,
 ): Promise<T> {
   const failures: AdminFailure[] = [];
-  for (let left = addresses; left.length > 0; ) {
+  for (let left = addresses; left.length > 0;) {
     const address = await findQuorum(left, failures);
     if (address === undefined) break;
     try {

@@ -23,7 +23,7 @@ function work(): number {
 }
 
 async function watch(): Promise<void> {
-  for (let idle = 0; idle < TICKS; ) {
+  for (let idle = 0; idle < TICKS;) {
     const before = work();
     await sleep(tickMs);
     idle = work() - before >= 1 || Atomics.load(exempt, 0) > 0 ? 0 : idle + 1;

@@ -35,7 +35,7 @@ function classItem(item: string): string {
 /** `whole`: it must match the entire text, as with Java's `matches`. */
 export function javaPattern(source: string, use: 'whole' | 'first' | 'all'): RegExp {
   let translated = '';
-  for (let rest = source; rest !== ''; ) {
+  for (let rest = source; rest !== '';) {
     const row = CONSTRUCTS.find(([construct]) => construct.test(rest));
     if (row === undefined) {
       throw new UnsupportedPattern(`the pattern ${source} is not supported from ${rest} on`);

@@ -31,7 +31,7 @@ const defaultRule: Rule = ([realm, name], defaultRealm) =>
 /** Parses `security.auth_to_local`. Throws UnsupportedPattern. */
 export function parseRules(text: string): Rule[] {
   const rules: Rule[] = [];
-  for (let rest = text.trim(); rest !== ''; ) {
+  for (let rest = text.trim(); rest !== '';) {
     const found = RULE.exec(rest);
     if (found === null) {
       throw new UnsupportedPattern(

@@ -46,7 +46,7 @@ export class Listing<V = unknown> implements Watch {
   *[Symbol.iterator](): Generator<readonly [ByteString, LiveRecord<V>], void> {
     const corrections = this.#corrections;
     const written = [...corrections.keys()].filter((key) => corrections.get(key)).sort();
-    for (let scanned = 0, next = 0; scanned < this.size || next < written.length; ) {
+    for (let scanned = 0, next = 0; scanned < this.size || next < written.length;) {
       const [key, other] = [this.#keys[scanned], written[next]];
       if (key === undefined || (other !== undefined && other < key)) {
         yield [other!, corrections.get(written[next++]!)!];

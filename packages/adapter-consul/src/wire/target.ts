@@ -34,7 +34,7 @@ function parseQuery(text: string): Query {
     new Map();
   query.text = text;
   const spaced = text.includes('+') ? text.replaceAll('+', ' ') : text;
-  for (let start = 0; start <= spaced.length; ) {
+  for (let start = 0; start <= spaced.length;) {
     const end = spaced.indexOf('&', start);
     const pair = spaced.slice(start, end < 0 ? spaced.length : end);
     start += pair.length + 1;

@@ -70,7 +70,7 @@ function* collectPresent(replica: Replica, collector: Collector): Steps<boolean>
 function* collectPast(replica: Replica, collector: Collector): Steps<void> {
   const { operation } = collector;
   const { from: first, to } = keyRange(operation.key, operation.rangeEnd);
-  for (let from: string | undefined = first; from !== undefined; ) {
+  for (let from: string | undefined = first; from !== undefined;) {
     const { state } = replica;
     const refusal = refuseRevision(state, operation.revision);
     if (refusal !== undefined) throw new CallAborted(rpcError(refusal));

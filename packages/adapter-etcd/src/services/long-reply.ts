@@ -62,7 +62,7 @@ function* slicesOf<T extends object, I>(
 ): Sliced<Buffer[]> {
   const slices: Buffer[] = [encodeMessage(codec, { ...head, [field]: [] })];
   const empty = codec.decode(new Uint8Array(0));
-  for (let at = 0; at < items.length; ) {
+  for (let at = 0; at < items.length;) {
     const part: unknown[] = [];
     for (let bytes = 0; at < items.length && part.length < STEP_ITEMS && bytes < STEP_BYTES; at++) {
       bytes += bytesOf(items[at]!);

@@ -60,7 +60,7 @@ function parseOperations(execution: Execution, argv: readonly ByteString[]): Ope
   execution.spend(ARGUMENT_STEPS * argv.length);
   const operations: Operation[] = [];
   let overflow = 'WRAP';
-  for (let at = 2; at < argv.length; ) {
+  for (let at = 2; at < argv.length;) {
     const verb = keyword(argv[at]!);
     const count = ARGUMENTS.get(verb);
     if (count === undefined || at + count >= argv.length) throw new CommandError(SYNTAX_ERROR);

@@ -63,7 +63,7 @@ function matchesOf(a: ByteString, b: ByteString): Match[] {
   const lengths = lengthsOf(a, b);
   const width = b.length + 1;
   const matches: Match[] = [];
-  for (let i = a.length, j = b.length; i > 0 && j > 0; ) {
+  for (let i = a.length, j = b.length; i > 0 && j > 0;) {
     let length = 0;
     for (; i > 0 && a[i - 1] === b[j - 1]; i--, j--) length++;
     if (length > 0) matches.push({ inA: i, inB: j, length });

@@ -44,7 +44,7 @@ export class PrefixIndex {
     this.#sortPart();
     const found: ByteString[] = [];
     this.#sorted.scan(prefix, prefix + ABOVE_BYTES, (key) => found.push(key) <= countMax);
-    for (let from = this.#sortedBelow; from !== ALL_SORTED && found.length <= countMax; ) {
+    for (let from = this.#sortedBelow; from !== ALL_SORTED && found.length <= countMax;) {
       const { keys, next } = this.#keys.page(from, PAGE_KEYS);
       for (const key of keys) if (key.startsWith(prefix)) found.push(key);
       countWork(WORK.visit * keys.length);

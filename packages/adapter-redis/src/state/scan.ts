@@ -220,7 +220,7 @@ function sort(bucket: Bucket): void {
 
 /** All keys in hash order, page by page. */
 export function* everyKey(index: ScanIndex | undefined): Generator<ByteString> {
-  for (let from = 0; index !== undefined; ) {
+  for (let from = 0; index !== undefined;) {
     const { keys, next } = index.page(from, BUCKET_KEYS_MAX);
     yield* keys;
     if (next === 0) return;

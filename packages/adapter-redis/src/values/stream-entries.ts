@@ -64,7 +64,7 @@ const idOf = (entry: ByteString): StreamId => entry.slice(0, ID_BYTES);
 
 function fieldsOf(entry: ByteString): ByteString[] {
   const fields: ByteString[] = [];
-  for (let at = ID_BYTES; at < entry.length; ) {
+  for (let at = ID_BYTES; at < entry.length;) {
     const high = entry.charCodeAt(at) * 2 ** 16;
     const length = high + entry.charCodeAt(at + 1) * 2 ** 8 + entry.charCodeAt(at + 2);
     at += LENGTH_BYTES + length;

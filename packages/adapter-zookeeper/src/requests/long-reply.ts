@@ -43,7 +43,7 @@ export function* writeLongReply(
 
 function* bytesOf({ keys, nameAt }: Names): Sliced<number> {
   let bytes = 4;
-  for (let at = 0; at < keys.length; ) {
+  for (let at = 0; at < keys.length;) {
     const end = Math.min(keys.length, at + NAMES_PER_STEP);
     for (; at < end; at++) bytes += 4 + keys[at]!.length - nameAt;
     yield;
@@ -56,7 +56,7 @@ const BYTES_PER_STEP = 64 * 1024;
 
 function* writeNames(frames: FrameWriter, { keys, nameAt }: Names): Sliced<void> {
   frames.int(keys.length);
-  for (let at = 0; at < keys.length; ) {
+  for (let at = 0; at < keys.length;) {
     const end = Math.min(keys.length, at + NAMES_PER_STEP);
     countWork((end - at) * WORK.visit);
     const full = frames.length + BYTES_PER_STEP;

@@ -33,7 +33,7 @@ export class EventQueue {
   writeSome(): boolean {
     if (this.bytes === 0) return false;
     const events = this.#events;
-    for (const left = Math.max(0, this.bytes - STEP_BYTES); this.bytes > left; ) {
+    for (const left = Math.max(0, this.bytes - STEP_BYTES); this.bytes > left;) {
       const { type, path, zxid } = events[this.#next++]!;
       countWork(WORK.item);
       writeWatchEvent(this.#frames, type, path, zxid);

@@ -14,11 +14,7 @@ import type { NodeMode, Stat } from './tree.ts';
  * its first failure.
  */
 export type TreeOperation =
-  | CreateOperation
-  | DeleteOperation
-  | SetDataOperation
-  | SetAclOperation
-  | CheckOperation;
+  CreateOperation | DeleteOperation | SetDataOperation | SetAclOperation | CheckOperation;
 
 interface Addressed {
   readonly path: ByteString;

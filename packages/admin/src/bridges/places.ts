@@ -27,7 +27,7 @@ export const starOf = (name: ByteString): string => (isPattern(name) ? '*' : '')
 
 /** The state may change between two yields. */
 export function* eachBinding(replica: Replica): Iterable<Binding> {
-  for (let from = ''; ; ) {
+  for (let from = ''; ;) {
     const found: Binding[] = [];
     replica.state.range(BRIDGE_BINDINGS, from, undefined, (name, { value }) => {
       found.push({ name, places: value });

@@ -28,7 +28,7 @@ export async function eraseValues(
   const caller = new AdminCaller(request, reasonOf(body.reason));
   const author = encodeAuthor(authorOf(replica, caller.client, caller));
   let [erased, revision] = [0, 0];
-  for (let from: string | undefined = ''; from !== undefined; ) {
+  for (let from: string | undefined = ''; from !== undefined;) {
     const command = encodeErase({ keyspace: keyspace.id, name, isPrefix, author, from });
     const outcome = await submitted(replica, command);
     if (outcome.kind === 'void')

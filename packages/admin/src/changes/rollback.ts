@@ -97,7 +97,7 @@ async function formerKeys(
   let oldest: Revision | undefined;
   const deadlineMs = performance.now() + PLAN_MS;
   let bytes = 0;
-  for (let before: Place | undefined = [revision, FOREVER]; before !== undefined; ) {
+  for (let before: Place | undefined = [revision, FOREVER]; before !== undefined;) {
     if (performance.now() > deadlineMs) throw tooLarge();
     const page = await search(store, { ...target, before, limit: PAGE_CHANGES, isThorough: true });
     if (page.gaps[0])

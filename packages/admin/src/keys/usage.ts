@@ -48,7 +48,7 @@ function* sizesOf(state: StateView, { keyspace, sizes }: KeyStore): Sizes {
     }
     return;
   }
-  for (let from = ''; ; ) {
+  for (let from = ''; ;) {
     const some: [ByteString, number][] = [];
     state.historyBytes(keyspace, from, (key, bytes) => some.push([key, bytes]) < KEYS_PER_STEP);
     yield* some;

@@ -52,7 +52,7 @@ export class WaitGraph {
       yield;
     }
     const isStuck = (own: readonly Wait[]): boolean => own.some((wait) => stuck.has(wait));
-    for (let size = -1; size !== stuck.size; ) {
+    for (let size = -1; size !== stuck.size;) {
       size = stuck.size;
       for (const [wait, holders] of stuck) {
         const canEnd = !holders.some(isStuck) || (wait.lock.isSemaphore && !holders.every(isStuck));

@@ -151,7 +151,7 @@ export class Checks {
       if (snapshots.some((piece) => piece.name === name)) continue;
       if (!this.#mayHaveExpired(last, snapshots)) losses.push([`${name} is missing`, last + 1]);
     }
-    for (let reached = snapshot!.last; ; ) {
+    for (let reached = snapshot!.last; ;) {
       reached = chainAfter(logs, reached).at(-1)?.last ?? reached;
       if (end === undefined || reached >= end.last) return losses;
       const last = (logs.find((piece) => piece.last > reached)?.first ?? end.last + 1) - 1;

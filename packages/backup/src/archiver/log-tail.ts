@@ -113,7 +113,7 @@ export class LogTail implements LogFollower {
   }
 
   async *pages(first: Index, last: Index): AsyncGenerator<readonly StoredEntry[], void> {
-    for (let next = first; next <= last; ) {
+    for (let next = first; next <= last;) {
       const page = this.#log.entries(next, last + 1, PAGE_BYTES);
       if (page === 'compacted') throw new Error(`the log no longer has entry ${next}`);
       if (page === 'pending') await new Promise<void>((resume) => this.#readers.push(resume));

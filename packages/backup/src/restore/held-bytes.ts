@@ -14,7 +14,7 @@ export class HeldBytes {
   }
 
   add(chunk: Uint8Array): void {
-    for (let at = 0; at < chunk.length; ) {
+    for (let at = 0; at < chunk.length;) {
       const used = this.sizeBytes % BLOCK_BYTES;
       if (used === 0) this.#blocks.push(Buffer.allocUnsafe(BLOCK_BYTES));
       const part = chunk.subarray(at, at + BLOCK_BYTES - used);
@@ -27,7 +27,7 @@ export class HeldBytes {
   /** A copy of the bytes at `offset`, fewer at the end. */
   readonly read = (offset: number, length: number): Buffer => {
     const bytes = Buffer.allocUnsafe(Math.max(0, Math.min(length, this.sizeBytes - offset)));
-    for (let at = 0; at < bytes.length; ) {
+    for (let at = 0; at < bytes.length;) {
       const from = offset + at;
       at += this.#blocks[Math.floor(from / BLOCK_BYTES)]!.copy(bytes, at, from % BLOCK_BYTES);
     }

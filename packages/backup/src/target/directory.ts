@@ -80,7 +80,7 @@ export class DirectoryTarget implements Target {
   async *get(name: string, signal?: AbortSignal): AsyncGenerator<Uint8Array> {
     const path = this.#path(name);
     const call = this.#caller(`read ${path}`, signal);
-    for (let offset = 0; ; ) {
+    for (let offset = 0; ;) {
       const { bytes, isLast } = await call('read', path, offset, PART_BYTES);
       offset += bytes.length;
       if (bytes.length > 0) yield bytes;

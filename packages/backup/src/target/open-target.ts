@@ -15,8 +15,7 @@ export interface TargetOptions {
 }
 
 export type TargetAddress =
-  | { readonly directory: string }
-  | { readonly bucket: string; readonly prefix: string };
+  { readonly directory: string } | { readonly bucket: string; readonly prefix: string };
 
 const FORMS = 'use s3://BUCKET/PREFIX or the path of a directory';
 

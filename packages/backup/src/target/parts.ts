@@ -12,7 +12,7 @@ export async function* inParts(
   const slices: Uint8Array[] = [];
   let room = size;
   for await (const chunk of bytes) {
-    for (let at = 0; at < chunk.length; ) {
+    for (let at = 0; at < chunk.length;) {
       const slice = chunk.subarray(at, at + room);
       added?.(slice);
       slices.push(slice);

@@ -24,7 +24,7 @@ export class FrameReader {
     if (this.#missing > 0) return [];
     const bytes = this.#chunks.length === 1 ? chunk : Buffer.concat(this.#chunks);
     const messages: Buffer[] = [];
-    for (let at = 0; ; ) {
+    for (let at = 0; ;) {
       if (bytes[at]) throw new Error('it is compressed, or not gRPC');
       const start = at + PREFIX_BYTES;
       const end = start > bytes.length ? start : start + bytes.readUInt32BE(at + 1);

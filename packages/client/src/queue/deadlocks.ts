@@ -94,7 +94,7 @@ function check(): void {
   }
   let stuck = [...waits].filter(({ since }) => clock.now() - since >= CHECK_MS);
   let holders: Holders = new Map();
-  for (let before = -1; before !== stuck.length; ) {
+  for (let before = -1; before !== stuck.length;) {
     before = stuck.length;
     holders = holdersOf(stuck);
     stuck = stuck.filter((wait) => isStuck(wait, holders));

@@ -104,7 +104,7 @@ export class GroupInstance {
   async #follow(keys: Config<Map<string, Buffer>>, id: string, hold: KeyHold): Promise<void> {
     const { partitions } = this.#member;
     const changes = keys[Symbol.asyncIterator]();
-    for (let change = await changes.next(); !change.done; ) {
+    for (let change = await changes.next(); !change.done;) {
       const view = viewOf(this.#name, change.value);
       this.#checkCount(view);
       this.#partitions.keep(view.plan?.shares[id] ?? [], hold);

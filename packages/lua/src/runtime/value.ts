@@ -6,14 +6,7 @@ export type ByteString = string;
 
 /** Any value a script can hold; `undefined` is Lua's nil. */
 export type LuaValue =
-  | undefined
-  | boolean
-  | number
-  | ByteString
-  | LuaTable
-  | LuaFunction
-  | LuaThread
-  | LuaUserdata;
+  undefined | boolean | number | ByteString | LuaTable | LuaFunction | LuaThread | LuaUserdata;
 
 /** The callee takes ownership of `args`. The result may be shared: copy it before changing it. */
 export abstract class LuaFunction {

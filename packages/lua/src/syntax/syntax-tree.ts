@@ -9,21 +9,7 @@ export interface Variable {
 }
 
 export type BinaryOperator =
-  | '+'
-  | '-'
-  | '*'
-  | '/'
-  | '%'
-  | '^'
-  | '..'
-  | '=='
-  | '~='
-  | '<'
-  | '<='
-  | '>'
-  | '>='
-  | 'and'
-  | 'or';
+  '+' | '-' | '*' | '/' | '%' | '^' | '..' | '==' | '~=' | '<' | '<=' | '>' | '>=' | 'and' | 'or';
 
 interface Node {
   /** Height of the subtree, which bounds the host stack needed to evaluate it. */

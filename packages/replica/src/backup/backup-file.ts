@@ -45,7 +45,7 @@ export function readBackup(read: (offset: number, length: number) => Buffer): Ch
     next(bytes, done) {
       // A restore syncs each page, so a page holds as many chunks as were asked for.
       const page: { key: Uint8Array; value: Uint8Array }[] = [];
-      for (const start = at; at === start || at - start < bytes; ) {
+      for (const start = at; at === start || at - start < bytes;) {
         const chunk = chunkAt(read, at);
         if (chunk.length === 0) break;
         at += 4 + chunk.length;
@@ -72,7 +72,7 @@ function verify(read: (offset: number, length: number) => Buffer): void {
   const head = read(0, BACKUP_HEAD.length);
   if (!head.equals(BACKUP_HEAD)) throw new Error('the file is not a Lockstep snapshot');
   const hash = createHash('sha256').update(head);
-  for (let at = head.length; ; ) {
+  for (let at = head.length; ;) {
     const chunk = chunkAt(read, at);
     hash.update(read(at, 4)).update(chunk);
     at += 4 + chunk.length;

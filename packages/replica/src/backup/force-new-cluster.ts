@@ -164,7 +164,7 @@ async function replay(
   }
   const { configuration } = position ?? state;
   let committed = checkpoint.machine.revision;
-  for (let next = from; next <= lastIndex; ) {
+  for (let next = from; next <= lastIndex;) {
     const entries = former.log.entries(next, lastIndex + 1, PAGE_BYTES);
     if (entries === 'compacted') throw new Error(`entry ${next} is not in the log`);
     if (entries === 'pending') {

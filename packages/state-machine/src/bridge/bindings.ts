@@ -105,7 +105,7 @@ export class BindingIndex implements KeyspaceIndex<readonly BoundPlace[]> {
   placeAbove(keyspace: number, key: ByteString): LockPlace | undefined {
     const exact = this.#exact.get(keyspace);
     if (!exact?.size) return undefined;
-    for (let at = key.indexOf('/'); at >= 0 && at <= LOCATION_BYTES_MAX; ) {
+    for (let at = key.indexOf('/'); at >= 0 && at <= LOCATION_BYTES_MAX;) {
       const bound = exact.get(key.slice(0, at));
       if (bound !== undefined) return { lock: bound, place: bound.place };
       at = key.indexOf('/', at + 1);

@@ -150,7 +150,7 @@ export function contenderOf(
 
 /** The names of the locks that have contenders. The caller may write while it iterates. */
 export function* queuedNames(reader: StateReader): Iterable<ByteString> {
-  for (let from = ''; ; ) {
+  for (let from = ''; ;) {
     const found: ByteString[] = [];
     reader.range(QUEUE, from, undefined, (key) => found.push(parseQueueKey(key).name) < 1);
     if (found[0] === undefined) return;

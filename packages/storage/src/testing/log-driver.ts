@@ -116,7 +116,7 @@ export class LogDriver {
   /** Reads lo ≤ index ≤ last in pages, as the driver of raft does. */
   async read(lo: Index, last: Index, bytesMax = 1 << 20): Promise<string[]> {
     const texts: string[] = [];
-    for (let next = lo; next <= last; ) {
+    for (let next = lo; next <= last;) {
       const before = this.availableCount;
       const page = this.log.entries(next, last + 1, bytesMax);
       if (page === 'compacted') return [...texts, 'compacted'];

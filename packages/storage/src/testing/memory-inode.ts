@@ -121,7 +121,7 @@ function crashWrite(extent: Extent, offset: number, data: Uint8Array, random: Ra
   // Half of the crashes treat all sectors alike, else long writes would always end up mixed.
   const uniform = random.u32() % 8;
   if (uniform === 0) return;
-  for (let at = 0; at < data.length; ) {
+  for (let at = 0; at < data.length;) {
     const length = Math.min(SECTOR_BYTES - ((offset + at) % SECTOR_BYTES), data.length - at);
     const choice = uniform < 4 ? 0 : random.u32() % 8;
     const kept = choice < 4 ? length : choice < 7 ? 0 : random.u32() % length;

@@ -15,7 +15,7 @@ export function liveChain(files: readonly SegmentFile[], last: number): SegmentF
   const bySegment = new Map(files.map((file) => [file.segment, file]));
   const newest = Math.max(0, ...files.map((file) => file.segment).filter((n) => n <= last));
   const chain: SegmentFile[] = [];
-  for (let file = bySegment.get(newest); file !== undefined; ) {
+  for (let file = bySegment.get(newest); file !== undefined;) {
     chain.unshift(file);
     const { previous } = file.header;
     // A predecessor must have a lower number, or the chain could loop.

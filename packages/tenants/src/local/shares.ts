@@ -10,13 +10,7 @@ import type { TenantGate } from './gate.ts';
 import { SubscriptionSpace } from './subscription-space.ts';
 
 export type ReachedLimit =
-  | Pressure
-  | 'connections'
-  | 'port'
-  | 'watches'
-  | 'subscriptions'
-  | 'sessions'
-  | 'memory';
+  Pressure | 'connections' | 'port' | 'watches' | 'subscriptions' | 'sessions' | 'memory';
 
 /** In place of a protocol: the limit on open files, which all ports share. */
 const ALL_PORTS = '';

@@ -311,7 +311,7 @@ class Day implements Scene {
   /** In pieces, because the pace may change meanwhile. */
   async #rest(copy: Copy, program: Program, share: number): Promise<void> {
     const { restMs, isHeavy } = program.recipe;
-    for (let left = share * restMs; left > 0; ) {
+    for (let left = share * restMs; left > 0;) {
       await pass(Math.min(left, REST_PIECE_MS) / this.#pace);
       const isAwaited =
         (this.#isEnding && !isHeavy) || copy.isAtRestart || program.suspect !== undefined;

@@ -127,7 +127,7 @@ export class GrpcClient {
       this.#receivedBytes = 0;
       this.#isPinging = true;
     }
-    for (let at = 0; at < payload.length; ) {
+    for (let at = 0; at < payload.length;) {
       const end = at + 5 + payload.readUInt32BE(at + 1);
       if (end > payload.length) throw new Error('a message is split over frames');
       this.#streams.get(stream)?.(payload.subarray(at + 5, end));

@@ -160,7 +160,7 @@ const consul: Recipe = async (socket, name) => {
   return {
     async acquire() {
       while (!(await put('acquire'))) {
-        for (let reply = await call(`GET /v1/kv/${name}`); reply.includes('"Session"'); ) {
+        for (let reply = await call(`GET /v1/kv/${name}`); reply.includes('"Session"');) {
           const index = /^x-consul-index: (\d+)/im.exec(reply)![1];
           reply = await call(`GET /v1/kv/${name}?index=${index}`);
         }

@@ -47,7 +47,7 @@ export class Contest {
     const { world, faults } = stage;
     const lock = yield* RECIPES[this.#name](caller, this.#name);
     let lastVisit = yield* caller.visit();
-    for (let overMs = world.nowMs; ; ) {
+    for (let overMs = world.nowMs; ;) {
       const isLast = faults.areOver;
       if (!isLast) overMs = world.nowMs;
       if (world.nowMs > overMs + FREE_WITHIN_MS) {

@@ -30,7 +30,7 @@ function send(connection: RedisConnection, commands: string[][]): RespValue[] {
 
 /** Reads the list once it has stopped growing. */
 function* settled(caller: Caller, list: string): Task<string[]> {
-  for (let length = -1; ; ) {
+  for (let length = -1; ;) {
     const items = (yield* caller.insist(() => caller.redis('LRANGE', list, '0', '-1'))) as string[];
     if (items.length === length) return items;
     length = items.length;

@@ -165,7 +165,7 @@ export function* sendAndExit(caller: Caller): Task {
 export function* increment(caller: Caller): Task {
   const { stage, stream, name } = caller;
   caller.limitMs = PATIENCE_MS;
-  for (let calls = 1; !stage.faults.areOver; ) {
+  for (let calls = 1; !stage.faults.areOver;) {
     yield* caller.aim();
     const visit = yield* caller.visit();
     const written = visit.redis?.socket.lastWritten;

@@ -75,7 +75,7 @@ export class Keytab {
     const cursor = [null];
     this.#check(this.#call('krb5_kt_start_seq_get', from, cursor));
     try {
-      for (let count = 0; ; ) {
+      for (let count = 0; ;) {
         const entry: { principal?: unknown } = {};
         const code = this.#call('krb5_kt_next_entry', from, entry, cursor);
         if (code === END_OF_KEYTAB) return count;

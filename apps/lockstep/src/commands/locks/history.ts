@@ -88,7 +88,7 @@ const holdId = ({ protocol, name, holder, token, grantedAt }: Hold): string =>
 
 /** Polls by revision, so it continues at any member. */
 async function follow(ask: Ask, first: History, { json, since = 0 }: HistoryFlags): Promise<never> {
-  for (let last = first, after = first.revision ?? 0, answeredMs = performance.now(); ; ) {
+  for (let last = first, after = first.revision ?? 0, answeredMs = performance.now(); ;) {
     await sleep(POLL_MS);
     const from = Math.max(since, last.at - OVERLAP_MS);
     const next = await ask({ after, since: from, limit: FOLLOW_LIMIT }).catch((error) => {

@@ -72,7 +72,7 @@ export function* readCompacted(
 ): Sliced<Stretch | undefined> {
   const next = replica.state.compactedRevision(ETCD);
   let puts: HistoryReference[] = [];
-  for (let { from } = range; ; ) {
+  for (let { from } = range; ;) {
     const found = compactedChanges(replica.state, ETCD, { from, to: range.to, first, wantsPuts });
     if (found === undefined) return undefined;
     puts = puts.concat(found.puts);

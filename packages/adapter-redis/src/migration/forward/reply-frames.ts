@@ -16,7 +16,7 @@ export class ReplyFrames {
   push(chunk: Buffer): Buffer[] {
     const frames: Buffer[] = [];
     let start = 0;
-    for (let at = 0; at < chunk.length; ) {
+    for (let at = 0; at < chunk.length;) {
       at = this.#bytesLeft > 0 ? this.#skip(chunk, at) : this.#line(chunk, at);
       if (this.#valuesLeft > 0 || this.#bytesLeft > 0) continue;
       const last = chunk.subarray(start, at);

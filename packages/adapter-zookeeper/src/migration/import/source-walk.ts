@@ -75,7 +75,7 @@ export async function walkSource(
 
 function takeLast(unlisted: Pick<SourceNode, 'path' | 'stat'>[]): ByteString[] {
   const parents: ByteString[] = [];
-  for (let names = 0; names < NAMES_MAX && parents.length < WINDOW && unlisted.length > 0; ) {
+  for (let names = 0; names < NAMES_MAX && parents.length < WINDOW && unlisted.length > 0;) {
     const { path, stat } = unlisted.pop()!;
     parents.push(path);
     names += stat.numChildren;

@@ -74,7 +74,7 @@ export class RecordStream {
     const kept = this.#buffer.subarray(this.#at);
     if (kept.length > RECORD_BYTES_MAX) return false;
     const parts: Uint8Array[] = [kept];
-    for (let added = 0; added <= kept.length; ) {
+    for (let added = 0; added <= kept.length;) {
       const chunk = await this.#chunks.next();
       if (chunk.done) break;
       parts.push(chunk.value);

@@ -56,7 +56,7 @@ export class ProcessTree {
       if (isOurs) found.set(pid, started);
       else unmarked.add(id);
     }
-    for (let size = -1; size !== found.size; ) {
+    for (let size = -1; size !== found.size;) {
       size = found.size;
       for (const { pid, parent, group, started } of rows) {
         if (found.has(parent) || found.has(group)) found.set(pid, started);

@@ -12,7 +12,7 @@ const PIECE_BYTES = 256 * 1024;
 export function readLogFile(path: string): LogFile {
   const file = openSync(path, 'r');
   const readInto = (bytes: Buffer, offset: number): Buffer => {
-    for (let at = 0; at < bytes.length; ) {
+    for (let at = 0; at < bytes.length;) {
       const count = readSync(file, bytes, at, bytes.length - at, offset + at);
       if (count === 0) throw new Error(`${path} has changed while it was read`);
       at += count;
