@@ -17,7 +17,9 @@ final class Failure extends Exception {
 
   Failure(Status status, boolean isUnsent) {
     super(describe(status), null, false, false);
-    this.code = status.getCode();
+    // A member's answer has no cause. gRPC also says UNKNOWN if the connection closes during a write.
+    boolean isBroken = status.getCode() == Status.Code.UNKNOWN && status.getCause() != null;
+    this.code = isBroken ? Status.Code.UNAVAILABLE : status.getCode();
     this.isUnsent = isUnsent;
   }
 
