@@ -1,6 +1,7 @@
 // The least that it takes to read and write on each protocol, over a connection of a machine.
 import { request } from 'node:http';
 import type { Socket } from 'node:net';
+import { Duplex } from 'node:stream';
 import { encode } from '../../support/redis.ts';
 import {
   type Body,
@@ -48,7 +49,9 @@ export async function http(dial: Dial, route: string, sent?: object | string, he
     const closed = (): void => resolve({ status: 0, text: CLOSED });
     if (socket === undefined) return closed();
     const all = { host: 'localhost', 'content-type': 'application/json', ...headers };
-    request({ method, path, headers: all, createConnection: () => socket }, (response) => {
+    // Node.js 26 refuses a socket with unread input, even if that is its TLS handshake.
+    const stream = Duplex.from({ readable: socket, writable: socket }).on('error', closed);
+    request({ method, path, headers: all, createConnection: () => stream }, (response) => {
       const answer = (text = ''): void =>
         resolve({ status: response.statusCode!, text: `${text}` });
       if (path === '/api/watch') answer();
