@@ -757,7 +757,7 @@ data:
      */
     export async function waitFor(what, attempt, msMax = WAIT_MS_MAX) {
       let logged = '';
-      for (const endMs = performance.now() + msMax; performance.now() < endMs; ) {
+      for (const endMs = performance.now() + msMax; performance.now() < endMs;) {
         let line = `Waiting for ${what}`;
         try {
           const result = await attempt();
