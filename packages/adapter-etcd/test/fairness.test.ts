@@ -1,8 +1,11 @@
+import { once } from 'node:events';
 import { type ClientHttp2Session, connect } from 'node:http2';
-import { countWork, runWhole, WORK } from '@lockstep/model';
+import { createConnection } from 'node:net';
+import { countWork, LATE_MS, runWhole, WORK } from '@lockstep/model';
 import type { Client } from '@lockstep/replica';
 import { afterAll, afterEach, beforeAll, describe, expect, it, vi } from 'vitest';
 import { nodeScheduler } from '../../../apps/lockstep/src/member/node-ports.ts';
+import { InputArrivals } from '../../replica/src/arrivals/input-arrivals.ts';
 import { etcdAdapter } from '../src/index.ts';
 import { AUTH, ELECTION, KV, LEASE, WATCH } from '../src/wire/api.ts';
 import { encodeMessage, type Rpc } from '../src/wire/rpc.ts';
@@ -112,6 +115,38 @@ it.each([
     expect(await writes.statuses).toEqual(['0']);
   },
 );
+
+it.each([
+  ['short', 0, 1],
+  ['long', 2 * LATE_MS, 0],
+])("a departed client's JSON put is as old as its %s wait for a turn", async (key, ms, count) => {
+  const socket = createConnection(server.handle.port, '127.0.0.1').resume();
+  const head = `POST /v3/kv/put HTTP/1.1\r\nHost: localhost\r\nUser-Agent: ${key} wait`;
+  socket.write(`${head}\r\nTransfer-Encoding: chunked\r\n\r\n`);
+  await expect.poll(() => clientOf(`${key} wait`)).toBeDefined();
+  const client = clientOf(`${key} wait`)!;
+  // A member without a log dates no requests.
+  let nowMs = server.clock.monotonicMs();
+  const now = () => ({ earliestMs: nowMs, latestMs: nowMs, index: 0, submitted: 0 });
+  Object.assign(client, { input: new InputArrivals({ now } as never) });
+  const json = JSON.stringify({ key: btoa(key) });
+  socket.write(`${json.length.toString(16)}\r\n${json}\r\n`);
+  await expect.poll(() => client.requests).toBe(1);
+  // Cheap steps use up an iteration, and the next one comes only after the client has closed.
+  const post = vi.spyOn(nodeScheduler, 'post').mockImplementation(() => {});
+  const other = { protocol: 'other', host: '127.0.0.1', describe: () => ({}), close() {} };
+  const busy = server.replica.clients!.connect(other);
+  for (let flows = 0; flows < 4; flows++) busy.newFlow().run(() => countWork(20 * WORK.ms));
+  await once(socket.end('0\r\n\r\n'), 'close');
+  const held = post.mock.calls.map(([callback]) => callback);
+  post.mockRestore();
+  busy.end();
+  nowMs += ms;
+  vi.spyOn(server.clock, 'monotonicMs').mockImplementation(() => nowMs);
+  for (const callback of held) callback();
+  await expect.poll(() => clientOf(`${key} wait`)).toBeUndefined();
+  expect((await server.call(KV.range, { key: b(key) })).count).toBe(count);
+});
 
 it("a holder's keep-alive does not wait for a turn on the event loop", async () => {
   const { ID } = await server.call(LEASE.grant, { TTL: 600 });

@@ -43,10 +43,14 @@ export class RequestReader implements RequestFlow {
     this.#source = source;
     this.#connection = connection;
     this.#listener = listener;
+    // An empty body is a request too, and must not have the date of the one before.
+    connection.client.input.received(0, true);
   }
 
   push(chunk: Buffer): void {
     if (this.#isStopped) return;
+    // A request may start long after its client has gone, and is then judged by this date.
+    this.#connection.client.input.received(chunk.length, true);
     this.#splitter.push(chunk);
     this.#pushedBytes += chunk.length;
     this.#connection.callBytes += chunk.length;
