@@ -10,7 +10,7 @@ import { withConstants } from './constants.js';
 /** These load files of their own by path. */
 const UNBUNDLED = ['classic-level', '@grpc/grpc-js', 'msgpackr-extract'];
 /** Few members load these. They are loaded with `require`, so none may be an ES module. */
-const LOADED_LATER = ['@aws-sdk/client-s3', '@smithy/core', 'agent-base', 'https-proxy-agent'];
+const LOADED_LATER = ['@aws-sdk/client-s3', '@smithy/core'];
 
 /** The globals `Buffer` and `process` are getters, which V8 would call at each use. */
 const OPENING =

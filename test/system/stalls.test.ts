@@ -285,7 +285,9 @@ describe('S3', () => {
       }),
     );
     const env = { ...s3Environment(`https://${s3}`), HTTPS_PROXY: `http://u:p%40@${proxy}` };
-    expect(await run(LIST, { ...env, NODE_EXTRA_CA_CERTS: authority.ca })).toEqual(
+    // Node.js 22 cannot `require` an ES module before 22.12.
+    const NODE_OPTIONS = '--no-experimental-require-module';
+    expect(await run(LIST, { ...env, NODE_OPTIONS, NODE_EXTRA_CA_CERTS: authority.ca })).toEqual(
       failure(/holds no backup/),
     );
     expect(asked).toEqual([s3]);
