@@ -174,6 +174,7 @@ describe.runIf(process.platform === 'linux')('lockstep lock with both locks', ()
     ['deploy', 'version'],
     ['shards', 'db'],
     ['reports', '20270108'],
+    ['builds', '3f786850e387550fdab836ed7e6dc881de23001b'],
   ])('refuses %s with the key %s below it, for which it would wait for ever', async (name, key) => {
     await client.put(`${name}/${key}`, '5');
     const run = start(['lock', '--wait', '5s', name, 'true']);

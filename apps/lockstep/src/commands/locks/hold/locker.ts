@@ -117,9 +117,9 @@ export class Locker {
 
 /**
  * A contender's key is named after a bridge's ticket, a lease or a time in nanoseconds. Lease ids
- * are random 63-bit numbers, so a short number is data, such as an id or a date.
+ * are random 63-bit numbers, so a shorter or longer number is data, such as a date or a hash.
  */
-const CONTENDER = /\/(bridge-\d+|-?[\da-f]{11,}(-\d+)?)$/;
+const CONTENDER = /\/(bridge-\d+|-?[\da-f]{11,20}(-\d+)?)$/;
 
 /** etcd's lock waits for any older key below its name, and data never leaves the queue. */
 async function refuseData(client: Client, name: string, signal: AbortSignal): Promise<void> {
