@@ -1,9 +1,10 @@
-import { execFileSync } from 'node:child_process';
+import { execFileSync, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
 import { Worker } from 'node:worker_threads';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { operatorAt } from '../support/bridge-operator.ts';
-import { Cluster } from '../support/cluster.ts';
+import { Cluster, MAIN } from '../support/cluster.ts';
+import { memberEnvironment } from '../support/processes.ts';
 
 const isAffected = process.versions.v8.startsWith('11.');
 const built = (path: string) => JSON.stringify(new URL(`../../${path}`, import.meta.url).href);
@@ -57,4 +58,17 @@ it('a member warns once of Node.js 20, and doctor has a note', async () => {
   const { stdout } = await operatorAt(member).lockstep('doctor', '--json');
   expect(JSON.parse(stdout).notes).toHaveLength(Number(isAffected));
   expect(member.output.match(/warn.*runs on Node\.js/g) ?? []).toHaveLength(Number(isAffected));
+});
+
+it.each([
+  ['an open', '127.0.0.1:2379', isAffected],
+  ['a closed', 'none', false],
+])('grpc-js for %s etcd port is refused only where it can crash', (_, address, isRefused) => {
+  const words = [MAIN, 'config', '--etcd-grpc', 'grpc-js', '--listen-etcd', address];
+  const { status, stderr } = spawnSync(process.execPath, words, {
+    encoding: 'utf8',
+    env: memberEnvironment(),
+  });
+  expect(/--etcd-grpc.*Node\.js 22 or later/.test(stderr)).toBe(isRefused);
+  expect(status).toBe(isRefused ? 2 : 0);
 });

@@ -4,11 +4,13 @@ import {
   isEtcdAuthEnabled,
   parseTokenOption,
 } from '@lockstep/adapter-etcd';
+import { LockstepError } from '@lockstep/model';
 import type { OpenAdapter, RequestMeter } from '@lockstep/replica';
 import { nodeClock } from '../member/node-ports.ts';
 import { parseDuration } from '../settings/option-value.ts';
 import { followFiles, type SettingsLog } from '../settings/secret-file.ts';
 import { listenAddressesOf } from '../settings/security.ts';
+import type { Settings } from '../settings/settings.ts';
 import { etcdPortOf } from './etcd-address.ts';
 import { portOf } from './port.ts';
 import { ADAPTER_PORTS, type MemberContext, openWith, type Registration } from './registration.ts';
@@ -24,6 +26,7 @@ export const etcd: Registration = {
   ],
   requiresAuthentication: (_settings, state) => state !== undefined && isEtcdAuthEnabled(state),
   prepare({ settings, meter, log }) {
+    checkGrpcServer(settings);
     const jwt = followTokenKeys(settings['auth-token'], log);
     const isByCount =
       settings['auto-compaction-mode'] === 'revision' &&
@@ -35,6 +38,16 @@ export const etcd: Registration = {
     };
   },
 };
+
+/** Throws INVALID_OPTION. */
+function checkGrpcServer(settings: Settings): void {
+  const isUsed = settings['etcd-grpc'] === 'grpc-js' && settings['listen-etcd'] !== 'none';
+  if (!isUsed || Number.parseInt(process.versions.node, 10) >= 22) return;
+  const why =
+    `malformed HTTP/2 frames can crash it on Node.js ${process.version}; ` +
+    'remove the setting, or use Node.js 22 or later';
+  throw new LockstepError('INVALID_OPTION', '--etcd-grpc', "'grpc-js'", why);
+}
 
 type Jwt = ReturnType<typeof parseTokenOption>;
 
@@ -66,12 +79,6 @@ async function open(
   const [first, ...others] = listenAddressesOf(settings, 'listen-etcd', security);
   if (first === undefined) return undefined;
   const grpc = settings['etcd-grpc'] === 'grpc-js' ? 'grpc-js' : 'builtin';
-  if (grpc === 'grpc-js' && Number.parseInt(process.versions.node, 10) < 22) {
-    log.warn(
-      `With --etcd-grpc grpc-js, malformed HTTP/2 frames can crash Node.js ${process.version}. ` +
-        'Use Node.js 22 or later.',
-    );
-  }
   return openWith(etcdAdapter, {
     grpc,
     replica,
