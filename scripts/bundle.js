@@ -60,6 +60,11 @@ const inPlace = (root, edit) => ({
       namespace: 'outside',
       path: `__createRequire(${urlAtRunTime(root, importer)})(${JSON.stringify(path)})`,
     }));
+    // `debug` uses this if it is there. Only development tools install it, so it is not shipped.
+    bundler.onResolve({ filter: /^supports-color$/ }, () => ({
+      namespace: 'outside',
+      path: 'undefined',
+    }));
     bundler.onLoad({ filter: /./, namespace: 'outside' }, ({ path }) => ({
       contents: `module.exports = ${path};`,
     }));
