@@ -4,6 +4,7 @@ import type { History } from '../../../packages/admin/src/api.ts';
 import { Cluster, type Member } from '../../support/cluster.ts';
 import { Redis } from '../../support/redis.ts';
 import { isLong } from '../../support/rounds.ts';
+import { setOption } from '../../system/one-holder/callers.ts';
 
 it.runIf(isLong)(
   'peers fill the gap of a snapshot',
@@ -36,6 +37,7 @@ it.runIf(isLong)(
     }
     const patiently = { timeout: 60_000, interval: 500 };
 
+    await setOption(n2, 'redis-lock-prefixes', 'job');
     await hold('ann');
     await cluster.stateHashes();
     await n1.stop('SIGTERM');
@@ -45,11 +47,7 @@ it.runIf(isLong)(
     await restart();
     await expect
       .poll(() => history(n1), patiently)
-      .toEqual({
-        holds: 'ann forced,bob forced,cid held',
-        gaps: expect.stringMatching(/^Events of n1 may be missing[^.]*\.[^.]*\.$/),
-        missing: '',
-      });
+      .toEqual({ holds: 'ann forced,bob forced,cid held', gaps: '', missing: '' });
 
     await Promise.all([n2.stop(), n3.stop()]);
     expect(await history(n1)).toMatchObject({
