@@ -252,6 +252,14 @@ describe('a server that falls silent', () => {
   });
 });
 
+const PAUSE_AFTER_HELLO = `const tls = require('node:tls');
+  const { connect } = tls;
+  tls.connect = (...args) => {
+    const socket = connect(...args);
+    Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 200);
+    return socket;
+  };`;
+
 describe('S3', () => {
   const LIST = [...LOCKSTEP, 'backup', 'list', 's3://bucket'];
 
@@ -286,7 +294,10 @@ describe('S3', () => {
     );
     const env = { ...s3Environment(`https://${s3}`), HTTPS_PROXY: `http://u:p%40@${proxy}` };
     // Node.js 22 cannot `require` an ES module before 22.12.
-    const NODE_OPTIONS = '--no-experimental-require-module';
+    // And a busy machine may run the command again only after the server has begun the handshake.
+    const slow = join(authority.directory, 'slow.cjs');
+    writeFileSync(slow, PAUSE_AFTER_HELLO);
+    const NODE_OPTIONS = `--no-experimental-require-module --require ${slow}`;
     expect(await run(LIST, { ...env, NODE_OPTIONS, NODE_EXTRA_CA_CERTS: authority.ca })).toEqual(
       failure(/holds no backup/),
     );

@@ -1,4 +1,5 @@
 // HTTPS_PROXY and NO_PROXY, which neither the S3 client nor Node.js 20 reads.
+import { once } from 'node:events';
 import type { ClientRequest } from 'node:http';
 import { BlockList, isIP, type Socket } from 'node:net';
 import { checkServerIdentity, connect } from 'node:tls';
@@ -20,13 +21,24 @@ export function proxyAgent(env: NodeJS.ProcessEnv, timeoutMs: number): Agent | u
     async connect(request: ClientRequest, to: Destination): Promise<Socket> {
       const address = `${isIP(to.host) === 6 ? `[${to.host}]` : to.host}:${to.port}`;
       if (exempt.some((entry) => covers(entry, to.host, address))) return connect(to);
-      return tunnel(proxy!, request, to, timeoutMs).catch(({ name, message, code }) => {
-        const why = name === 'AbortError' ? 'it does not answer' : message || code;
-        throw new Error(`the proxy in HTTPS_PROXY failed for ${address}: ${why}`);
-      });
+      const socket = await tunnel(proxy!, request, to, timeoutMs).catch(
+        ({ name, message, code }) => {
+          const why = name === 'AbortError' ? 'it does not answer' : message || code;
+          throw new Error(`the proxy in HTTPS_PROXY failed for ${address}: ${why}`);
+        },
+      );
+      return secured(socket, timeoutMs);
     }
   }
   return new Routing({ keepAlive: true });
+}
+
+/** Node.js 26 fails a request whose socket has unread input, even if that is its handshake. */
+async function secured(socket: Socket, timeoutMs: number): Promise<Socket> {
+  const late = new Error('the TLS handshake through HTTPS_PROXY gets no answer');
+  const timer = setTimeout(() => socket.destroy(late), timeoutMs);
+  await once(socket, 'secureConnect').finally(() => clearTimeout(timer));
+  return socket;
 }
 
 /** An entry is `*`, a range of addresses, or a host with its subdomains and an optional port. */
