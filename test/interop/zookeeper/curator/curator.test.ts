@@ -55,7 +55,8 @@ async function startZooKeeper(properties: readonly string[]): Promise<Servers> {
 const start = process.env.LOCKSTEP_CURATOR_SERVER === 'zookeeper' ? startZooKeeper : startLockstep;
 
 // The tests mostly sleep. Each class needs its own JVM, because they set system properties.
-vi.setConfig({ maxConcurrency: 14 });
+// With more JVMs on two cores, tests that race with a timer fail, on ZooKeeper too.
+vi.setConfig({ maxConcurrency: 6 });
 
 describe.runIf(isLong && (existsSync(LIB) || process.env.CI !== undefined))(
   "Curator's recipe tests",
