@@ -41,13 +41,14 @@ export async function importBase(buildah, base) {
  * @param {string} options.tag such as `lockstep-server:VERSION`
  * @param {string} options.archive the file to write, for `docker load` or `ctr images import`
  * @param {string | undefined} [options.base] a tar file to use instead of pulling the base image
+ * @param {string} [options.clone] the checkout that was packed
  */
-export async function buildImage({ tarball, tag, archive, base }) {
+export async function buildImage({ tarball, tag, archive, base, clone = ROOT }) {
   const directory = mkdtempSync(join(tmpdir(), 'lockstep-image-'));
   const buildah = buildahIn(directory);
   try {
     const context = join(directory, 'context');
-    cpSync(join(ROOT, 'deploy'), join(context, 'deploy'), { recursive: true });
+    cpSync(join(clone, 'deploy'), join(context, 'deploy'), { recursive: true });
     cpSync(tarball, join(context, 'lockstep-server-packed.tgz'));
     if (base !== undefined) await importBase(buildah, base);
     await buildah(

@@ -21,7 +21,13 @@ const base = join(TOOLS, 'machine/base.tar');
 async function build(tag: string, clone: string, archive: string): Promise<void> {
   const [tarball] = await pack(clone, work);
   const draft = `${archive}.part`;
-  await buildImage({ tarball: tarball!, tag: `lockstep-server:${tag}`, archive: draft, base });
+  await buildImage({
+    tarball: tarball!,
+    tag: `lockstep-server:${tag}`,
+    archive: draft,
+    base,
+    clone,
+  });
   renameSync(draft, archive);
 }
 
