@@ -63,4 +63,6 @@ export const PARTS: Readonly<Record<string, number>> = {
 export const EXCLUDED: Readonly<Record<string, readonly string[]>> = {
   // It takes thousands of leases one after another, which lasts minutes on ZooKeeper too.
   'locks.TestInterProcessSemaphore': ['testMaxPerSession'],
+  // It reads a counter that its own executor may not have raised yet, and so fails on ZooKeeper too.
+  'leader.TestLeaderLatch': ['testCallbackNotifyLeader'],
 };
