@@ -1,4 +1,4 @@
-import { expect, it } from 'vitest';
+import { describe, expect, it } from 'vitest';
 import { PendingCommands } from '../src/requests/pending-commands.ts';
 import { RecentChanges } from '../src/requests/recent-changes.ts';
 import { RunQueue } from '../src/requests/run-queue.ts';
@@ -180,7 +180,7 @@ it("a command is ordered after earlier requests, but not after another connectio
 });
 
 /** Member 3 writes every 10 ms. Member 2 sends one late command at 1000, and its news lags. */
-function waitsBeside(lagMs) {
+function waitsBeside(lagMs, state = 'waiting') {
   let nowMs = 900;
   const { queue } = setUp((member) => nowMs - (member === 2 ? lagMs(nowMs) : 0));
   const push = (origin, ms) => {
@@ -190,6 +190,8 @@ function waitsBeside(lagMs) {
   const longest = {};
   for (; nowMs < 5000; nowMs += 10) {
     push(3, nowMs);
+    if (nowMs === 1000 && state !== 'waiting')
+      queue.departed(2, { incarnation: 1, doubted: new Map([[1000, { pipeline: 0, state }]]) });
     if (nowMs === 1000) push(2, 500);
     const batch = queue.next(nowMs);
     if (batch === undefined) continue;
@@ -200,14 +202,21 @@ function waitsBeside(lagMs) {
   return { late: longest[2], others: longest[3] };
 }
 
-it('a late command waits until its member has reported since the commands before it', () => {
-  expect(waitsBeside(() => 0)).toEqual({ late: 30, others: 20 });
+// A caller that is doubted for its request's age may have closed since, which would protect values.
+describe.each(['waiting', 'doubted'])('a late command of a %s caller', (state) => {
+  it('waits until its member has reported since the commands before it', () => {
+    expect(waitsBeside(() => 0, state)).toEqual({ late: 30, others: 20 });
+  });
+
+  it('holds the others up only briefly if its member falls silent', () => {
+    expect(waitsBeside((nowMs) => nowMs - 1000, state)).toEqual({ late: undefined, others: 120 });
+  });
+
+  it('is delivered by a link that stays slow, and holds no other up', () => {
+    expect(waitsBeside(() => 200, state)).toEqual({ late: 1200, others: 0 });
+  });
 });
 
-it('a member that falls silent holds the others up only briefly', () => {
-  expect(waitsBeside((nowMs) => nowMs - 1000)).toEqual({ late: undefined, others: 120 });
-});
-
-it('a link that stays slow delivers its late command, and holds no other up', () => {
-  expect(waitsBeside(() => 200)).toEqual({ late: 1200, others: 0 });
+it('a late command of a departed caller waits for no further report', () => {
+  expect(waitsBeside(() => 0, 'departed')).toEqual({ late: 0, others: 0 });
 });

@@ -1,6 +1,6 @@
 // The origin's step for late requests. The model's late/rules.ts explains all steps.
 import type { Incarnation, Sequence } from '@lockstep/model';
-import { type Arrival, callerState, LATE_MS, REPORT_MS } from '@lockstep/model';
+import { type Arrival, callerState, hasDeparted, LATE_MS, REPORT_MS } from '@lockstep/model';
 import type { Caller } from '../contract.ts';
 import { BROKEN, type Departures, type Doubt, isSameDoubt, NO_PIPELINE } from './departures.ts';
 import type { PendingCommands } from './pending-commands.ts';
@@ -28,7 +28,7 @@ const isKnown = (doubted: ReadonlyMap<Sequence, Doubt>, known: Departures): bool
 
 /** Watches the callers of this member's pending commands, and says what the leader must hear. */
 export class CallerReports {
-  /** Whether a waiting caller's command was late when the callers were last checked. */
+  /** Whether the last check found a late command whose caller has not departed. */
   hasLate = false;
   /**
    * When this member last replaced an incarnation whose lease had ended. It was away for seconds,
@@ -125,7 +125,6 @@ export class CallerReports {
       const ageMs = nowMs - arrival.earliestMs;
       // Without a waiter, it is past its deadline.
       const isGone = caller.isGone || waiter === undefined;
-      this.hasLate ||= !isGone && ageMs > LATE_MS;
       const closed = closedPipelineOf(caller);
       const followsSkip = closed !== undefined && this.#replaced.has(closed);
       const state = callerState({
@@ -138,6 +137,7 @@ export class CallerReports {
         hasMetFault: arrival.earliestMs <= disruptedMs,
         wouldLeaveHole: wouldLeaveHole(caller),
       });
+      this.hasLate ||= !hasDeparted(state) && ageMs > LATE_MS;
       if (closed !== undefined && !pipelines?.has(closed)) {
         pipelines ??= new Map();
         if (this.#broken.has(closed)) pipelines.set(closed, BROKEN);

@@ -234,7 +234,7 @@ export class RunQueue {
 
   /**
    * A young run of waiting callers is proposed at once. Any other needs its origin's report. Then
-   * the leader must know what is newer or, if its callers seem to wait, that none has just closed.
+   * the leader must know that no caller has just closed, and what is newer.
    */
   #stepFor(queued: Queued, isLate: boolean, draft: Draft, nowMs: number): Step {
     const { state } = queued;
@@ -242,10 +242,11 @@ export class RunQueue {
     if (this.#isObsolete(queued)) return 'discard';
     this.#postponeIfOriginIsSilent(queued, nowMs);
     if (draft.delays(queued) || !this.#isReported(queued, nowMs)) return 'delay origin';
-    const seemsToWait = state === 'waiting' && !this.#isJudged(queued, isLate);
-    return seemsToWait
-      ? this.#waitForClose(queued, draft, nowMs)
-      : this.#waitForApply(queued, draft);
+    // By the strict rule, a late run is judged alike whether or not its callers have closed.
+    const closeMatters = isLate && !hasDeparted(state) && ruleOf(this.#options.state()) === 'holds';
+    const step = closeMatters ? this.#waitForClose(queued, draft, nowMs) : 'propose';
+    const needsList = state !== 'waiting' || this.#isJudged(queued, isLate);
+    return step === 'propose' && needsList ? this.#waitForApply(queued, draft) : step;
   }
 
   #discard(queued: Queued): void {
@@ -307,7 +308,7 @@ export class RunQueue {
   }
 
   /**
-   * For a late run whose callers seem to wait. Any run of another origin may be a retry, whose
+   * For a late run whose callers have not departed. Any run of another origin may be a retry, whose
    * caller closed just before. So the origin must have reported since those runs. While that report
    * is about to come, all later runs wait too, or it would never catch up with them.
    */
