@@ -1,5 +1,6 @@
 import { expect, it } from 'vitest';
 import { Arrivals } from '../src/arrivals/arrivals.ts';
+import { InputArrivals } from '../src/arrivals/input-arrivals.ts';
 
 it('a backlog that is slow to read keeps the date of its freeze, but not for ever', () => {
   let [nowMs, timer] = [0, () => {}];
@@ -90,4 +91,26 @@ it('dates a request back to a freeze for 15 ms after the thaw, however quick the
     return arrivals.now().earliestMs;
   });
   expect(dates).toEqual([0, 0, 0, 916]);
+});
+
+// A socket is paused at 0 and resumed at 10. The member then iterates once per ms.
+it.each([
+  ['before the event loop has polled it', 100, 1, 12, 0],
+  ['after a poll has found it empty', 100, 2, 13, 13],
+  ['after such a poll and a freeze', 100, 2, 900, 12],
+  ['after a freeze that came before the poll', 100, 1, 900, 0],
+  ['while full reads show a backlog', 65_536, 5, 16, 0],
+  ['long after a full read', 65_536, 110, 121, 121],
+])('dates what a resumed socket delivers %s', (_, bytes, iterations, readMs, earliestMs) => {
+  let nowMs = 0;
+  const clock = { monotonicMs: () => nowMs, setTimer: () => ({ cancel() {} }) };
+  const arrivals = new Arrivals(clock, () => {});
+  const input = new InputArrivals(arrivals);
+  input.received(bytes, true);
+  input.setPaused(true);
+  nowMs = 10;
+  input.setPaused(false);
+  for (let i = 0; i < iterations; i++) arrivals.beat(++nowMs, 1);
+  nowMs = readMs;
+  expect(input.now()!.earliestMs).toBe(earliestMs);
 });

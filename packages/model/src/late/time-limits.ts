@@ -58,7 +58,7 @@ export const ARRIVAL_RESOLUTION_MS = 5;
 /** The commands of a run travel with one arrival, so they must have arrived this close together. */
 export const RUN_SPAN_MS = 25;
 
-/** What is read this soon after an adapter resumes a paused socket may have waited in it. */
+/** After an adapter resumes a paused socket, its backlog counts as read within this time. */
 export const RESUMING_MS = 100;
 
 /** Between two timers of this length, the event loop reads all sockets. */

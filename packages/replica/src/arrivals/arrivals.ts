@@ -9,6 +9,8 @@ import { FreezeWatch } from './freeze-watch.ts';
 export class Arrivals {
   /** When the member last failed to get its requests through the log in time. */
   disruptedMs = Number.NEGATIVE_INFINITY;
+  /** How many iterations have begun. Between any two, the event loop reads the sockets. */
+  beats = 0;
   readonly #clock: Clock;
   readonly #applied: () => Index;
   readonly #submitted: () => number;
@@ -35,6 +37,7 @@ export class Arrivals {
   /** Called at the start of each iteration. */
   beat(nowMs: number, applied: Index): void {
     this.#noticeFreeze(nowMs);
+    this.beats++;
     this.#beatMs = nowMs;
     this.#index = applied;
     this.#beatSubmitted = this.#submitted();

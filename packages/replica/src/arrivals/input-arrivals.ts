@@ -15,6 +15,7 @@ export class InputArrivals {
   #paused: Arrival | undefined;
   #wasFullRead = false;
   #resumedMs = 0;
+  #resumedBeats = 0;
 
   constructor(arrivals: Arrivals | undefined) {
     this.#arrivals = arrivals;
@@ -23,8 +24,17 @@ export class InputArrivals {
   /** The arrival of what is read now. */
   now(): Arrival | undefined {
     const now = this.#arrivals?.now();
-    if (now && now.earliestMs - this.#resumedMs > RESUMING_MS) this.#paused = undefined;
+    if (this.#paused !== undefined && this.#hasCaughtUp(now!)) this.#paused = undefined;
     return this.#paused ?? now;
+  }
+
+  /**
+   * Whether all that waited in the resumed socket has been read. A later request must not get the
+   * pause's date: a release would seem to precede the grant that its caller has just got.
+   */
+  #hasCaughtUp(now: Arrival): boolean {
+    const wasPolled = this.#arrivals!.beats - this.#resumedBeats >= 2;
+    return (wasPolled && !this.#wasFullRead) || now.earliestMs - this.#resumedMs > RESUMING_MS;
   }
 
   /** `isDrained`: all earlier bytes belong to requests that have started. */
@@ -47,6 +57,7 @@ export class InputArrivals {
     const now = this.#arrivals?.now();
     if (isPaused) this.#paused = (keepsDate && this.#wasFullRead && this.#paused) || now;
     this.#resumedMs = now?.latestMs ?? 0;
+    this.#resumedBeats = this.#arrivals?.beats ?? 0;
   }
 
   /** The arrival of the request that this many received bytes follow. Ask in request order. */
