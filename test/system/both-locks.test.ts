@@ -4,7 +4,9 @@ import { randomUUID } from 'node:crypto';
 import { once } from 'node:events';
 import { type Client, connect } from '@lockstep/client';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
+import { LEASE } from '../../packages/adapter-etcd/src/wire/api.ts';
 import { Cluster, MAIN } from '../support/cluster.ts';
+import { Etcd } from '../support/etcd.ts';
 import { previousBuild } from '../support/previous-build.ts';
 import { Redis } from '../support/redis.ts';
 import { Relay } from '../support/relay.ts';
@@ -12,6 +14,7 @@ import { until } from '../support/until.ts';
 
 let cluster: Cluster;
 let client: Client;
+let etcd: Etcd;
 let redis: Redis;
 let ports: Cluster['members'][number]['ports'];
 let both: Record<string, string>;
@@ -25,10 +28,12 @@ beforeAll(async () => {
     LOCKSTEP_ADMIN: `127.0.0.1:${ports.admin}`,
   };
   client = await connect({ endpoints: both.LOCKSTEP_ENDPOINTS, timeout: 60_000, grace: 0 });
+  etcd = new Etcd(ports.etcd);
   redis = await Redis.open(ports.redis);
 });
 afterAll(async () => {
   redis?.close();
+  etcd?.close();
   await client?.close();
   await cluster?.stop();
 });
@@ -175,11 +180,33 @@ describe.runIf(process.platform === 'linux')('lockstep lock with both locks', ()
     ['shards', 'db'],
     ['reports', '20270108'],
     ['builds', '3f786850e387550fdab836ed7e6dc881de23001b'],
+    ['events', '1799366400000'],
+    ['traces', '694d77aa9e38260f-1'],
   ])('refuses %s with the key %s below it, for which it would wait for ever', async (name, key) => {
     await client.put(`${name}/${key}`, '5');
     const run = start(['lock', '--wait', '5s', name, 'true']);
     expect([await run.exit, await redis.call('EXISTS', name)]).toEqual([1, 0]);
     expect(run.stderr).toMatch(new RegExp(`'${name}/${key}'.*--redis 127`));
+  });
+
+  it('waits for a holder whose lease has a short id', async () => {
+    await etcd.call(LEASE.grant, { ID: 42n, TTL: 600 });
+    await etcd.put('short/2a', '', undefined, 42n);
+    const run = hold('lock', 'short');
+    await Promise.race([run.exit, someoneWaits('short')]);
+    await etcd.revoke(42n);
+    await run.token();
+    expect(run.stderr).toBe('');
+  });
+
+  it('names a key that it waits for if that has a lease, and may be data', async () => {
+    const lease = await etcd.grant(600);
+    await etcd.put('web/10.0.0.7', 'up', undefined, lease);
+    const run = hold('lock', 'web');
+    await until(() => run.stderr !== '', 30_000);
+    expect(run.stderr).toMatch(/waiting for the key 'web\/10.0.0.7'.*--redis 127/);
+    await etcd.revoke(lease);
+    await run.token();
   });
 
   it('waits for a holder that came over a bridge from another name', async () => {

@@ -120,6 +120,8 @@ export interface Entry {
   readonly value: Buffer;
   /** The revision of the key's last write. */
   readonly revision: number;
+  /** The id of the key's lease, in hex. Null if the key stays until it is deleted. */
+  readonly lease: string | null;
 }
 
 export interface ConfigOptions<T> extends CancelOptions {

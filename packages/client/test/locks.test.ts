@@ -95,6 +95,15 @@ describe('a lock', () => {
     (await waiting).assertHeld();
   });
 
+  it("lists a holder's key with its lease, and data without one", async () => {
+    const client = await member.connect();
+    await client.lock('listed', LONG);
+    const { lease } = (await member.queue('listed'))[0]!;
+    await client.put('listed/version', '5');
+    const entries = await client.list('listed/');
+    expect(entries.map((entry) => entry.lease)).toEqual([lease.toString(16), null]);
+  });
+
   it('keeps a waiter waiting when only the waiter before it gives up', async () => {
     const client = await member.connect();
     await client.lock('middle', LONG);

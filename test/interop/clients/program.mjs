@@ -77,7 +77,8 @@ async function takeTurn(turns, { endings = [], onStop, log }, hold, subject, att
   if (ending === 'throw') throw new SyntaxError();
 }
 
-const entryOf = (entry) => entry && { ...entry, value: `${entry.value}` };
+const entryOf = (entry) =>
+  entry && { key: entry.key, value: `${entry.value}`, revision: entry.revision };
 
 function parse(keys) {
   const text = [...keys].map(([key, value]) => `${key}=${Buffer.from(value)}`).sort();

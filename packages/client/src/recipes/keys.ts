@@ -23,7 +23,12 @@ export async function readEntries(
   signal: Signal,
 ): Promise<Entry[]> {
   const { kvs } = await readSnapshot(connection, range, signal);
-  return kvs.map((kv) => ({ key: kv.key.toString(), value: kv.value, revision: kv.modRevision }));
+  return kvs.map((kv) => ({
+    key: kv.key.toString(),
+    value: kv.value,
+    revision: kv.modRevision,
+    lease: kv.lease === 0n ? null : kv.lease.toString(16),
+  }));
 }
 
 export async function write(

@@ -9,9 +9,9 @@ import { randomUUID } from 'node:crypto';
 import { hostname } from 'node:os';
 import { type Client, type HoldOptions, UnreachableError } from '@lockstep/client';
 import { markOfEtcdHolder } from '@lockstep/model';
-import { shownName, spellingOf } from '@lockstep/model/names';
 import { monotonicMs } from '../../../client/deadline.ts';
 import { connectWith, createClientWith, type EtcdFlags } from '../../../client/etcd-client.ts';
+import { checkForData } from './data-keys.ts';
 import { holdInEtcd, reportFailedReleases } from './etcd-hold.ts';
 import { type Held, type Say, WaitOver } from './held.ts';
 import { onlyRedisAdvice, type Ports, type RedisPort } from './ports.ts';
@@ -91,7 +91,9 @@ export class Locker {
       // etcd then shows our Redis hold as its leader.
       const ahead = await this.#etcd.leader(name, { signal: waiting });
       const isBridged = ahead?.token === first.token && ahead.value.startsWith('redis');
-      if (ahead && !isBridged && value === undefined) await refuseData(this.#etcd, name, waiting);
+      if (ahead && !isBridged && value === undefined) {
+        checkForData(await this.#etcd.list(`${name}/`, { signal: waiting }), this.#redis, say);
+      }
       if (!isBridged) held = together(first, await this.#takeInEtcd(endMs, waiting));
       else if (value === undefined) held = first;
       if (!isBridged || held !== undefined) return held;
@@ -113,20 +115,6 @@ export class Locker {
         : client.campaign(name, value, options);
     return holdInEtcd(take, ttlMs, endMs, signal);
   }
-}
-
-/**
- * A contender's key is named after a bridge's ticket, a lease or a time in nanoseconds. Lease ids
- * are random 63-bit numbers, so a shorter or longer number is data, such as a date or a hash.
- */
-const CONTENDER = /\/(bridge-\d+|-?[\da-f]{11,20}(-\d+)?)$/;
-
-/** etcd's lock waits for any older key below its name, and data never leaves the queue. */
-async function refuseData(client: Client, name: string, signal: AbortSignal): Promise<void> {
-  const data = (await client.list(`${name}/`, { signal })).find(({ key }) => !CONTENDER.test(key));
-  if (data === undefined) return;
-  const key = shownName(spellingOf(data.key));
-  throw new Error(`it would wait for the key '${key}', which lies below the lock's name`);
 }
 
 function together(first: Held, second: Held | undefined): Held | undefined {
