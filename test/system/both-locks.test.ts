@@ -7,9 +7,10 @@ import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vites
 import { LEASE } from '../../packages/adapter-etcd/src/wire/api.ts';
 import { Cluster, MAIN } from '../support/cluster.ts';
 import { Etcd } from '../support/etcd.ts';
+import { closedAddress } from '../support/ports.ts';
 import { previousBuild } from '../support/previous-build.ts';
 import { Redis } from '../support/redis.ts';
-import { Relay } from '../support/relay.ts';
+import { Relay, splice } from '../support/relay.ts';
 import { until } from '../support/until.ts';
 
 let cluster: Cluster;
@@ -233,6 +234,87 @@ describe.runIf(process.platform === 'linux')('lockstep lock with both locks', ()
     );
     expect(await Promise.all(runs.map(({ exit }) => exit))).toEqual([75, 75]);
     for (const { stderr } of runs) expect(stderr).toMatch(/could not be acquired.*no answer/);
+  });
+
+  describe.each([
+    ['both locks', (): string[] => []],
+    ['the etcd lock alone', (endpoints: string) => ['--endpoints', endpoints]],
+  ])('for %s', (what, flagsFor) => {
+    const lockAt = (endpoints: string, name: string, ...flags: string[]) =>
+      start(['lock', ...flagsFor(endpoints), ...flags, `${name} ${what}`, 'true'], {
+        ...both,
+        LOCKSTEP_ENDPOINTS: endpoints,
+      });
+
+    async function silentAddress() {
+      const relay = await Relay.open((socket) => socket.resume());
+      onTestFinished(() => relay.close());
+      return relay.address;
+    }
+
+    it.each([
+      ['closed', closedAddress],
+      ['silent', silentAddress],
+    ])("ends by --wait at a %s etcd port, before the client's own limit", async (name, open) => {
+      const address = await open();
+      const run = lockAt(address, name, '--wait', '1s');
+      expect([await run.exit, await redis.call('EXISTS', `${name} ${what}`)]).toEqual([75, 0]);
+      expect(run.stderr).toMatch(new RegExp(`could not be acquired within 1000 ms.*${address}: `));
+      expect(run.stderr).not.toContain('10000 ms');
+    });
+
+    it('tries each etcd address, however short --wait is', async () => {
+      const endpoints = `${await closedAddress()},${both.LOCKSTEP_ENDPOINTS}`;
+      expect(await lockAt(endpoints, 'second', '--wait', '1ms').exit).toBe(0);
+    });
+
+    it.each([[[]], [['--wait', '1h']]])('waits out an outage of etcd with %j', async (flags) => {
+      let refusals = 3;
+      const relay = await Relay.open((socket, self) =>
+        refusals-- > 0 ? socket.destroy() : splice(socket, self.connect(ports.etcd)),
+      );
+      onTestFinished(() => relay.close());
+      expect(await lockAt(relay.address, 'outage', ...flags).exit).toBe(0);
+    });
+
+    it('ends by --wait if the etcd port closes while it is in the queue', async () => {
+      const name = `queued ${what}`;
+      await client.lock(name, { ttl: 120_000 });
+      // A waiter names the holder's key when it begins to watch it.
+      const holder = (await client.list(`${name}/`))[0]!.key;
+      const relay = await Relay.open((socket, self) => {
+        socket.on('data', (bytes) => bytes.includes(holder) && self.close());
+        splice(socket, self.connect(ports.etcd));
+      });
+      onTestFinished(() => relay.close());
+      const run = lockAt(relay.address, 'queued', '--wait', '2s');
+      expect(await run.exit).toBe(75);
+      expect(run.stderr).not.toContain('10000 ms');
+    });
+  });
+
+  it('counts the search for the etcd port as part of --wait', async () => {
+    await redis.call('SET', 'searched', 'other');
+    const requests: string[] = [];
+    let refusals = 10;
+    const relay = await Relay.open((socket, self) => {
+      if (refusals-- > 0) return socket.once('data', () => socket.resetAndDestroy());
+      socket.on('data', (bytes) => requests.push(`${bytes}`));
+      const member = self.connect(ports.redis);
+      socket.pipe(member);
+      // The member seems to listen on the relay's port, so that the command trusts its addresses.
+      const [own, relayed] = [ports.redis, self.port].map((port) => `:${port}\r`);
+      member.on('data', (bytes) => socket.write(`${bytes}`.replaceAll(own!, relayed!)));
+    });
+    onTestFinished(() => relay.close());
+    const run = start(['lock', '--wait', '2s', 'searched', 'true'], {
+      LOCKSTEP_REDIS: relay.address,
+    });
+    expect(await run.exit, run.stderr).toBe(75);
+    expect(run.stderr).toContain('within 2000 ms');
+    // Each of the ten refusals is followed by a pause of 100 ms.
+    const [, blockMs = 0] = /BLOCK\r\n\$\d+\r\n(\d+)/.exec(requests.join('')) ?? [];
+    expect(Number(blockMs)).toBeLessThan(1100);
   });
 
   it('takes only the lock that a flag names', async () => {

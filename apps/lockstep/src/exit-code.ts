@@ -27,7 +27,11 @@ export const EXIT_CODES = {
     command: 'serve',
     meaning: 'The member detected an inconsistency or a disk failure. Read its log.',
   },
-  timedOut: { code: 75, command: 'lock', meaning: 'The lock was not free within `--wait`.' },
+  timedOut: {
+    code: 75,
+    command: 'lock',
+    meaning: 'The lock was not free, or no member answered, within `--wait`.',
+  },
   lost: {
     code: 76,
     command: 'lock, elect',

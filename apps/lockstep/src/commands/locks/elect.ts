@@ -36,7 +36,7 @@ export async function runElected(
 ): Promise<number> {
   const { ttl, value = `${hostname()}:${process.pid}` } = flags;
   checkProcessControl();
-  const claim = { name, value, ttlMs: ttl, waitMs: 0, say };
+  const claim = { name, value, ttlMs: ttl, endMs: Number.POSITIVE_INFINITY, say };
   const locker = await Locker.open(claim, await choosePorts(flags, 'etcd'));
   const interruption = new AbortController();
   const { signal } = interruption;

@@ -1,5 +1,6 @@
 import { once } from 'node:events';
 import { printable } from '@lockstep/model';
+import { monotonicMs } from '../../client/deadline.ts';
 import { EXIT_CODES } from '../../exit-code.ts';
 import { type Held, WaitOver } from './hold/held.ts';
 import { HeldJob } from './hold/held-job.ts';
@@ -31,7 +32,9 @@ export async function runLocked(
     return await holdAndRun(name, command, flags);
   } catch (error) {
     if (!(error instanceof WaitOver)) throw error;
-    say(error.message);
+    const within = `within ${flags.wait} ms`;
+    if (error.message === '') say(`'${name}' was not free ${within}`);
+    else say(`'${name}' could not be acquired ${within}: ${error.message}`);
     return EXIT_CODES.timedOut.code;
   }
 }
@@ -41,8 +44,9 @@ async function holdAndRun(
   command: readonly string[],
   flags: LockFlags,
 ): Promise<number> {
-  const claim = { name, ttlMs: flags.ttl, waitMs: flags.wait, say };
-  const locker = await Locker.open(claim, await choosePorts(flags, 'redis'));
+  const endMs = monotonicMs() + (flags.wait || Number.POSITIVE_INFINITY);
+  const claim = { name, ttlMs: flags.ttl, endMs, say };
+  const locker = await Locker.open(claim, await choosePorts(flags, 'redis', endMs));
   const interruption = new AbortController();
   const { signal } = interruption;
   let running: HeldJob | undefined;

@@ -46,7 +46,7 @@ export async function runScheduled(
     process.env.LOCKSTEP_DUE = due.toISOString();
     process.env.LOCKSTEP_ATTEMPT = String(attempt);
     const owner = `${hostname()}:${process.pid}:${randomUUID()}`;
-    const claim = { name, ttlMs: ttl, waitMs: 0, say };
+    const claim = { name, ttlMs: ttl, say };
     running = new HeldJob({ ...heldOf(hold, ttl), owner }, command, claim);
     const code = await running.run();
     // Another machine may have the program, so this one leaves, and the run has not failed.

@@ -3,15 +3,17 @@ import { GRACE_AFTER_LOSS_MS_MAX, Job } from '../job/job.ts';
 import { graceOf, type Loss } from './held.ts';
 import type { Claim, OwnedHold } from './locker.ts';
 
+type JobClaim = Omit<Claim, 'endMs'>;
+
 /** One run of the command, under one hold. */
 export class HeldJob {
   readonly job: Job;
   readonly #hold: OwnedHold;
-  readonly #claim: Claim;
+  readonly #claim: JobClaim;
   /** When the watchdog kills the command, unless it gets a later time first. */
   #killAtMs: number;
 
-  constructor(hold: OwnedHold, command: readonly string[], claim: Claim) {
+  constructor(hold: OwnedHold, command: readonly string[], claim: JobClaim) {
     this.#hold = hold;
     this.#claim = claim;
     this.#killAtMs = hold.killAtMs();

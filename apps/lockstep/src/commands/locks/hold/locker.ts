@@ -13,6 +13,7 @@ import { monotonicMs } from '../../../client/deadline.ts';
 import { connectWith, createClientWith, type EtcdFlags } from '../../../client/etcd-client.ts';
 import { checkForData } from './data-keys.ts';
 import { holdInEtcd, reportFailedReleases } from './etcd-hold.ts';
+import { watchOutage } from './etcd-outage.ts';
 import { type Held, type Say, WaitOver } from './held.ts';
 import { onlyRedisAdvice, type Ports, type RedisPort } from './ports.ts';
 import { holdInRedis } from './redis-hold.ts';
@@ -20,8 +21,8 @@ import { holdInRedis } from './redis-hold.ts';
 export interface Claim {
   readonly name: string;
   readonly ttlMs: number;
-  /** 0 is no limit. */
-  readonly waitMs: number;
+  /** The time of `monotonicMs` at which `--wait` runs out. Infinite without a limit. */
+  readonly endMs: number;
   /** For an election: what observers see as the leader. */
   readonly value?: string;
   readonly say: Say;
@@ -36,32 +37,57 @@ const THIS_PROCESS = `${hostname()}:${process.pid}`;
 export class Locker {
   readonly #claim: Claim;
   readonly #redis: RedisPort | undefined;
+  readonly #endpoints: string;
   readonly #etcd: Client | undefined;
 
-  private constructor(claim: Claim, redis: RedisPort | undefined, etcd: Client | undefined) {
+  private constructor(claim: Claim, { redis, etcd }: Ports, client: Client | undefined) {
     this.#claim = claim;
     this.#redis = redis;
-    this.#etcd = etcd;
+    this.#endpoints = etcd?.endpoints ?? '';
+    this.#etcd = client;
   }
 
   static async open(claim: Claim, { redis, etcd }: Ports): Promise<Locker> {
     reportFailedReleases(claim.ttlMs, claim.say);
-    // `lock` waits out an outage at the Redis port, within `--wait`. `elect` would retry a wrong
-    // etcd address for ever, so it checks that now.
-    const isLazy = redis !== undefined && claim.value === undefined;
+    // `lock` waits out an outage at the Redis port, and `take` applies `--wait`. `elect` would
+    // retry a wrong etcd address for ever, so it checks that now.
+    const isLazy =
+      (redis !== undefined && claim.value === undefined) || Number.isFinite(claim.endMs);
     const connect = async (flags: EtcdFlags): Promise<Client> =>
       isLazy ? createClientWith(flags) : connectWith(flags);
-    const client = await (etcd && connect(etcd).catch((error) => explain(error, redis)));
-    if (redis === undefined) return new Locker(claim, undefined, client);
+    const client = await (etcd &&
+      connect(etcd).catch((error) => Promise.reject(explained(error, redis))));
+    if (redis === undefined) return new Locker(claim, { etcd }, client);
     // Nested commands inherit the name, so that `doctor` takes them for one worker.
     process.env.LOCKSTEP_WORKER ||= THIS_PROCESS;
-    return new Locker(claim, { ...redis, clientName: process.env.LOCKSTEP_WORKER }, client);
+    const named = { ...redis, clientName: process.env.LOCKSTEP_WORKER };
+    return new Locker(claim, { redis: named, etcd }, client);
   }
 
-  /** Throws `WaitOver` if the name is not free in time. */
+  /** Throws `WaitOver` if the name is not free in time, or no member answers in time. */
   async take(signal: AbortSignal): Promise<OwnedHold> {
-    const { name, waitMs, value = THIS_PROCESS } = this.#claim;
-    const endMs = monotonicMs() + (waitMs || Number.POSITIVE_INFINITY);
+    const { endMs } = this.#claim;
+    const outage = new AbortController();
+    const stopWatching = watchOutage(this.#endpoints, endMs, (failures) =>
+      outage.abort(explained(new WaitOver(failures), this.#redis)),
+    );
+    try {
+      return await this.#repeatAttempts(AbortSignal.any([signal, outage.signal]));
+    } catch (error) {
+      // With many silent endpoints, the client's own limit ends its first round.
+      const isOver = error instanceof UnreachableError && monotonicMs() >= endMs;
+      throw isOver ? new WaitOver(error.message) : error;
+    } finally {
+      stopWatching();
+    }
+  }
+
+  async close(): Promise<void> {
+    await this.#etcd?.close();
+  }
+
+  async #repeatAttempts(signal: AbortSignal): Promise<OwnedHold> {
+    const { endMs, value = THIS_PROCESS } = this.#claim;
     const mark = this.#redis && this.#etcd ? markOfEtcdHolder(Buffer.from(value)) : '';
     do {
       const owner = `${THIS_PROCESS}:${randomUUID()}${mark}`;
@@ -69,11 +95,7 @@ export class Locker {
       if (held !== undefined) return { ...held, owner };
       signal.throwIfAborted();
     } while (monotonicMs() < endMs);
-    throw new WaitOver(`'${name}' was not free within ${waitMs} ms`);
-  }
-
-  async close(): Promise<void> {
-    await this.#etcd?.close();
+    throw new WaitOver();
   }
 
   /** Returns undefined if the time ran out, or the Redis lock was lost while waiting for etcd's. */
@@ -98,7 +120,8 @@ export class Locker {
       else if (value === undefined) held = first;
       if (!isBridged || held !== undefined) return held;
     } catch (error) {
-      return waiting.aborted ? undefined : explain(error, this.#redis);
+      if (waiting.aborted) return undefined;
+      throw explained(error, this.#redis);
     } finally {
       if (held === undefined) await first.release();
     }
@@ -129,11 +152,12 @@ function together(first: Held, second: Held | undefined): Held | undefined {
 }
 
 /** The user may not know that the command needs the etcd port too. */
-function explain(error: unknown, redis: RedisPort | undefined): never {
+function explained(error: unknown, redis: RedisPort | undefined): unknown {
   if (redis !== undefined && error instanceof Error) {
     const cause = error.message.replace(/\.$/, '');
-    const other = error instanceof UnreachableError ? 'Set LOCKSTEP_ENDPOINTS' : 'Fix that';
+    const isOutage = error instanceof UnreachableError || error instanceof WaitOver;
+    const other = isOutage ? 'Set LOCKSTEP_ENDPOINTS' : 'Fix that';
     error.message = `the etcd lock failed: ${cause}. ${other}, or ${onlyRedisAdvice(redis)}.`;
   }
-  throw error;
+  return error;
 }

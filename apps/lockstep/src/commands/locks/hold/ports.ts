@@ -33,8 +33,6 @@ export interface PortFlags {
   readonly etcdUser?: string;
   readonly redisUser?: string;
   readonly db?: number;
-  /** In ms; 0 is no limit. */
-  readonly wait?: number;
 }
 
 export interface RedisPort extends Login {
@@ -49,8 +47,15 @@ export interface Ports {
 
 const ANSWER_MS_MAX = 3000;
 
-/** `own` is the port whose login `--user` and `--password` give when both are used. */
-export async function choosePorts(flags: PortFlags, own: keyof Ports): Promise<Ports> {
+/**
+ * `own` is the port whose login `--user` and `--password` give when both are used. `endMs` is the
+ * time of `monotonicMs` at which `--wait` runs out.
+ */
+export async function choosePorts(
+  flags: PortFlags,
+  own: keyof Ports,
+  endMs: number = Number.POSITIVE_INFINITY,
+): Promise<Ports> {
   const { sources, user, password, db = 0 } = flags;
   const redisAt = async (isOwn: boolean): Promise<RedisPort> => ({
     addresses: await membersBehind(flags.redis),
@@ -85,7 +90,7 @@ export async function choosePorts(flags: PortFlags, own: keyof Ports): Promise<P
   const redis = isAnonymous ? { ...asked, user: undefined, password: '' } : asked;
   const member = await (isAnonymous
     ? findMember(redis, isGuess).catch(() => undefined)
-    : awaitMember(redis, isGuess, flags.wait));
+    : awaitMember(redis, isGuess, endMs));
   if (member === undefined) return onlyEtcd;
   const told = sources.endpoints === 'env' ? flags.endpoints : etcdEndpointsOf(member);
   if (told === '') return { redis: await redisAt(true) };
@@ -112,11 +117,11 @@ interface Found {
 /** A member has accepted the connection, and has not answered. It may be frozen, or starting. */
 class SilentMember extends Error {}
 
-/** Bears an outage for as long as the Redis lock does. Throws `WaitOver` after `waitMs`. */
+/** Bears an outage for as long as the Redis lock does. Throws `WaitOver` after `endMs`. */
 async function awaitMember(
   redis: RedisPort,
   isGuess: boolean,
-  waitMs = 0,
+  endMs: number,
 ): Promise<Found | undefined> {
   const startMs = monotonicMs();
   for (;;) {
@@ -125,9 +130,7 @@ async function awaitMember(
     } catch (error) {
       const passedMs = monotonicMs() - startMs;
       if (!(error instanceof SilentMember) || passedMs > OUTAGE_MS_MAX) throw error;
-      if (waitMs > 0 && passedMs >= waitMs) {
-        throw new WaitOver(`the lock could not be acquired within ${waitMs} ms: ${error.message}`);
-      }
+      if (monotonicMs() >= endMs) throw new WaitOver(error.message);
       await sleep(RETRY_MS);
     }
   }

@@ -22,8 +22,7 @@ export async function holdInRedis(
   const lease = new LockLease(name, owner, options);
   if (!(await acquire(lease, signal))) {
     if (lease.failures.length === 0) return undefined;
-    const failures = failuresOf(lease);
-    throw new WaitOver(`'${name}' could not be acquired within ${options.waitMs} ms${failures}`);
+    throw new WaitOver(lease.failures.join('; '));
   }
 
   const loss = new AbortController();
