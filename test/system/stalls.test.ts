@@ -320,4 +320,17 @@ describe('S3', () => {
     });
     await expect(target.list('')).rejects.toThrow('does not answer');
   });
+
+  it('fails if the TLS handshake through HTTPS_PROXY gets no answer', async () => {
+    const HTTPS_PROXY = await addressOf(
+      createServer().on('connect', (_, socket) => {
+        socket.on('error', () => {}).on('end', () => socket.end());
+        socket.resume().write('HTTP/1.1 200 OK\r\n\r\n');
+      }),
+    );
+    const env = { ...s3Environment(`https://${await closedAddress()}`), HTTPS_PROXY };
+    expect(await run(LIST, { ...env, LOCKSTEP_STALL_TIMEOUT: '4s' })).toEqual(
+      failure(/cannot list.*(not|no) answer/),
+    );
+  });
 });

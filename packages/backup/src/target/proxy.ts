@@ -21,24 +21,27 @@ export function proxyAgent(env: NodeJS.ProcessEnv, timeoutMs: number): Agent | u
     async connect(request: ClientRequest, to: Destination): Promise<Socket> {
       const address = `${isIP(to.host) === 6 ? `[${to.host}]` : to.host}:${to.port}`;
       if (exempt.some((entry) => covers(entry, to.host, address))) return connect(to);
-      const socket = await tunnel(proxy!, request, to, timeoutMs).catch(
-        ({ name, message, code }) => {
-          const why = name === 'AbortError' ? 'it does not answer' : message || code;
-          throw new Error(`the proxy in HTTPS_PROXY failed for ${address}: ${why}`);
-        },
-      );
-      return secured(socket, timeoutMs);
+      const late = new AbortController();
+      const timer = setTimeout(() => late.abort(), timeoutMs);
+      try {
+        const socket = await tunnel(proxy!, request, to, late.signal).catch(
+          ({ name, message, code }) => {
+            const why = name === 'AbortError' ? 'it does not answer' : message || code;
+            throw new Error(`the proxy in HTTPS_PROXY failed for ${address}: ${why}`);
+          },
+        );
+        // Node.js 26 fails a request whose socket has unread input, even if that is its handshake.
+        await once(socket, 'secureConnect').catch((error) => {
+          if (!late.signal.aborted) throw error;
+          throw new Error('the TLS handshake through HTTPS_PROXY gets no answer');
+        });
+        return socket;
+      } finally {
+        clearTimeout(timer);
+      }
     }
   }
   return new Routing({ keepAlive: true });
-}
-
-/** Node.js 26 fails a request whose socket has unread input, even if that is its handshake. */
-async function secured(socket: Socket, timeoutMs: number): Promise<Socket> {
-  const late = new Error('the TLS handshake through HTTPS_PROXY gets no answer');
-  const timer = setTimeout(() => socket.destroy(late), timeoutMs);
-  await once(socket, 'secureConnect').finally(() => clearTimeout(timer));
-  return socket;
 }
 
 /** An entry is `*`, a range of addresses, or a host with its subdomains and an optional port. */
@@ -54,30 +57,27 @@ function covers(entry: string, host: string, address: string): boolean {
   return range.check(host, type);
 }
 
-/** Its errors do not repeat `proxy`, which may hold a password. */
+/** `signal` also ends the socket. Errors do not repeat `proxy`, which may hold a password. */
 async function tunnel(
   proxy: string,
   request: ClientRequest,
   to: Destination,
-  timeoutMs: number,
+  signal: AbortSignal,
 ): Promise<Socket> {
   const url = proxy.includes('://') ? proxy : `http://${proxy}`;
   if (!/^https?:/i.test(url) || !URL.canParse(url)) {
     throw new Error('its address must be http://HOST:PORT or https://HOST:PORT');
   }
-  const late = new AbortController();
-  const timer = setTimeout(() => late.abort(), timeoutMs);
   let status = 0;
   request.once('proxyConnect', ({ statusCode }) => {
     status = statusCode;
   });
-  const socket = await new HttpsProxyAgent(url, { signal: late.signal })
+  const socket = await new HttpsProxyAgent(url, { signal })
     // For an IP address, the library would check the certificate against the proxy's name.
     .connect(request, {
       ...to,
       checkServerIdentity: (_, cert) => checkServerIdentity(to.host, cert),
-    })
-    .finally(() => clearTimeout(timer));
+    });
   // The library would pass the proxy's refusal on as the answer of S3.
   if (status !== 200) throw new Error(`it answered HTTP ${status}`);
   return socket;
