@@ -20,10 +20,22 @@ const PREDICTABLE = [
 /** Syncs are not counted, and on a disk they would take most of the time. */
 const SCRATCH = existsSync('/dev/shm') ? '/dev/shm' : tmpdir();
 
+interface SizedRow extends Row {
+  /** The share of its cycles that the row runs with `--short`. */
+  readonly shortScale: number;
+}
+
 const ROWS = new Map(
-  (Object.keys(RECIPES) as Protocol[]).flatMap((protocol): [string, Row][] => [
-    [`${protocol}-1`, { protocol, clients: 1, isShared: false, stepMs: 0.125, cycles: 10_000 }],
-    [`${protocol}-100`, { protocol, clients: 100, isShared: false, stepMs: 2, cycles: 10_000 }],
+  (Object.keys(RECIPES) as Protocol[]).flatMap((protocol): [string, SizedRow][] => [
+    [
+      `${protocol}-1`,
+      { protocol, clients: 1, isShared: false, stepMs: 0.125, cycles: 10_000, shortScale: 0.2 },
+    ],
+    [
+      `${protocol}-100`,
+      // In fewer cycles, 100 clients would mostly count code that is not yet optimized.
+      { protocol, clients: 100, isShared: false, stepMs: 2, cycles: 10_000, shortScale: 1 },
+    ],
     [
       `${protocol}-shared`,
       // In Consul, each release wakes every contender.
@@ -33,6 +45,7 @@ const ROWS = new Map(
         isShared: true,
         stepMs: 0.25,
         cycles: protocol === 'consul' ? 500 : 10_000,
+        shortScale: 0.2,
       },
     ],
   ]),
@@ -46,6 +59,7 @@ const USAGE = `Usage: npm run bench -- count [options]
   --against PATH      also count this build, and fail if --main exceeds --ratio-max in a row
   --ratio-max N       of the instructions, and of the allocated bytes (1.03)
   --scale N           multiplies the number of cycles (1)
+  --short             a fifth of the cycles, except in the rows with 100 clients
   --node "WORDS"      run the members with this command, such as a profiler, and count only bytes
   --port N            the first of 30 ports (26000)
 `;
@@ -93,6 +107,7 @@ async function main(): Promise<void> {
       against: text(''),
       'ratio-max': text('1.03'),
       scale: text('1'),
+      short: { type: 'boolean' },
       node: text(''),
       port: text('26000'),
       help: { type: 'boolean' },
@@ -115,7 +130,8 @@ async function main(): Promise<void> {
   console.log('| --- | ---: | ---: | ---: | ---: |');
   const misses: string[] = [];
   for (const name of names) {
-    const row = { ...ROWS.get(name)!, cycles: Math.ceil(ROWS.get(name)!.cycles * scale) };
+    const { cycles, shortScale, ...shape } = ROWS.get(name)!;
+    const row = { ...shape, cycles: Math.ceil(cycles * scale * (values.short ? shortScale : 1)) };
     const ours = await count(row, build, port, values.node);
     print(name, ours);
     if (other === undefined) continue;
