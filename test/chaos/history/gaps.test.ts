@@ -4,7 +4,7 @@ import type { History } from '../../../packages/admin/src/api.ts';
 import { Cluster, type Member } from '../../support/cluster.ts';
 import { Redis } from '../../support/redis.ts';
 import { isLong } from '../../support/rounds.ts';
-import { setOption } from '../../system/one-holder/callers.ts';
+import { setOptionAt } from '../../support/set-option.ts';
 
 it.runIf(isLong)(
   'peers fill the gap of a snapshot',
@@ -37,7 +37,7 @@ it.runIf(isLong)(
     }
     const patiently = { timeout: 60_000, interval: 500 };
 
-    await setOption(n2, 'redis-lock-prefixes', 'job');
+    await setOptionAt(n2, 'redis-lock-prefixes', 'job');
     await hold('ann');
     await cluster.stateHashes();
     await n1.stop('SIGTERM');

@@ -4,8 +4,8 @@ import { Cluster } from '../../support/cluster.ts';
 import { Etcd } from '../../support/etcd.ts';
 import { spawnTied } from '../../support/processes.ts';
 import { isLong } from '../../support/rounds.ts';
+import { setOptionAt } from '../../support/set-option.ts';
 import { testsWith } from '../../support/tools.ts';
-import { setOption } from '../../system/one-holder/callers.ts';
 
 const PATIENTLY = { timeout: 120_000, interval: 200 };
 
@@ -15,7 +15,7 @@ it.runIf(isLong && testsWith('etcdctl'))(
     const cluster = await Cluster.start(3);
     onTestFinished(() => cluster.stop());
     const [first, ...others] = cluster.members;
-    await setOption(first, 'etcd-auto-compaction-revisions', 20);
+    await setOptionAt(first, 'etcd-auto-compaction-revisions', 20);
     function etcdctl(...words: string[]): () => string {
       const child = spawnTied('etcdctl', [`--endpoints=127.0.0.1:${first.ports.etcd}`, ...words], {
         stdio: 'pipe',

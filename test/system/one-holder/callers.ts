@@ -46,12 +46,3 @@ export async function drain(member: Member): Promise<void> {
     await expect.poll(async () => (await redisAt(member)).call('SET', 'drained', value)).toBe('OK');
   }
 }
-
-export async function setOption(member: Member, name: string, value: unknown): Promise<void> {
-  const response = await fetch(`http://127.0.0.1:${member.ports.admin}/options`, {
-    method: 'POST',
-    headers: { 'content-type': 'application/json' },
-    body: JSON.stringify({ name, value }),
-  });
-  expect(response.status).toBe(200);
-}

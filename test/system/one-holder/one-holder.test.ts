@@ -7,9 +7,10 @@ import { within } from '../../chaos/stage.ts';
 import type { Member } from '../../support/cluster.ts';
 import { FaultyCluster } from '../../support/faulty-cluster.ts';
 import { encode, RawClient, type Reply } from '../../support/redis.ts';
+import { setOptionAt } from '../../support/set-option.ts';
 import { pass, until } from '../../support/until.ts';
 import { body, Op } from '../../support/zookeeper.ts';
-import { drain, etcdAt, ioredis, LIMIT_MS, redisAt, setOption, zooKeeperAt } from './callers.ts';
+import { drain, etcdAt, ioredis, LIMIT_MS, redisAt, zooKeeperAt } from './callers.ts';
 import { STORIES, STRICT_STORIES } from './stories.ts';
 
 const ROLES = ['leader', 'follower'] as const;
@@ -38,9 +39,9 @@ async function untilBlocked(member: Member, count: number): Promise<void> {
 
 async function setRule(value: string): Promise<void> {
   const [leader] = await pick('leader');
-  await setOption(leader, 'late-requests', value);
+  await setOptionAt(leader, 'late-requests', value);
   // The stories' Redis clients give up this soon, some without closing.
-  await setOption(leader, 'late-request-age', 250);
+  await setOptionAt(leader, 'late-request-age', 250);
 }
 
 describe.each(['strict', 'holds'].flatMap((rule) => ROLES.map((role) => [role, rule] as const)))(

@@ -3,9 +3,10 @@ import { afterAll, afterEach, beforeAll, expect, it } from 'vitest';
 import { KV, LEASE, LOCK } from '../../../packages/adapter-etcd/src/wire/api.ts';
 import { FaultyCluster } from '../../support/faulty-cluster.ts';
 import { encode, RawClient } from '../../support/redis.ts';
+import { setOptionAt } from '../../support/set-option.ts';
 import { pass } from '../../support/until.ts';
 import { body, Op } from '../../support/zookeeper.ts';
-import { drain, etcdAt, LIMIT_MS, redisAt, setOption, zooKeeperAt } from './callers.ts';
+import { drain, etcdAt, LIMIT_MS, redisAt, zooKeeperAt } from './callers.ts';
 
 let faulty: FaultyCluster;
 
@@ -111,7 +112,7 @@ it.each([
   ['delay', 'has gone'],
 ] as const)('after a %s, Redis judges each request of a caller that %s', async (fault, caller) => {
   const [member, leader] = await members();
-  await setOption(leader, 'late-request-age', caller === 'is silent' ? 250 : 60_000);
+  await setOptionAt(leader, 'late-request-age', caller === 'is silent' ? 250 : 60_000);
   const other = await redisAt(leader);
   const rows = [...APPLIED, ...APPLIED_IF_WAITING, ...ENDS_NEWER_HOLD];
   const clients = await Promise.all(rows.map(() => redisAt(member)));
