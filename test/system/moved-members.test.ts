@@ -1,7 +1,11 @@
+import { execFile } from 'node:child_process';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { promisify } from 'node:util';
+import type { ClusterStatus } from '@lockstep/admin';
 import { expect, it, onTestFinished } from 'vitest';
+import { TestAuthority } from '../support/certificates.ts';
 import { MAIN, Member } from '../support/cluster.ts';
 import { freePorts } from '../support/ports.ts';
 
@@ -78,3 +82,66 @@ it('members without DNS entries are ready only once they have met', async () => 
   await expect.poll(hasNewLeader, PATIENT).toBe(true);
   expect(answers.join()).not.toContain('n0 is running');
 });
+
+it.runIf(process.platform === 'linux')(
+  '`status` reaches a member whose DNS entry is outdated',
+  async () => {
+    const authority = new TestAuthority();
+    const { directory } = authority;
+    // Like the chart's, this certificate is good for every member's name.
+    const { cert, key } = await authority.issue('member', ['n0.svc', 'n1.svc', 'n2.svc']);
+    const env = { NODE_OPTIONS: `--import=${RESOLVER}`, CLUSTER_DNS: join(directory, 'dns.json') };
+    const ips = ['127.0.0.1', '127.0.0.2', '127.0.0.3'];
+    const names = Object.fromEntries(ips.map((ip, i) => [`n${i}.svc`, ip]));
+    writeFileSync(env.CLUSTER_DNS, JSON.stringify(names));
+    const [peer, admin] = await freePorts(2);
+    const cluster = ips.map((_, i) => `n${i}=n${i}.svc:${peer}`).join();
+    const members = ips.map((ip, i) => {
+      const args = [
+        ...[
+          '--name',
+          `n${i}`,
+          '--data-dir',
+          join(directory, `n${i}`),
+          '--initial-cluster',
+          cluster,
+        ],
+        ...['--listen-peer', `${ip}:${peer}`, '--advertise-peer', `n${i}.svc:${peer}`],
+        ...['--listen-admin', `https://${ip}:${admin}`, '--advertise-admin', `n${i}.svc:${admin}`],
+        ...['--cert-file', cert, '--key-file', key],
+        ...['etcd', 'zookeeper', 'redis'].flatMap((port) => [`--listen-${port}`, 'none']),
+      ];
+      return new Member(`n${i}`, { peer, admin, etcd: 0, zookeeper: 0, redis: 0 }, args, env);
+    });
+    onTestFinished(async () => {
+      await Promise.all(members.map((member) => member.stop()));
+      rmSync(directory, { recursive: true, force: true });
+    });
+    for (const member of members) member.start();
+
+    // Only the command sees the outdated entries.
+    async function status(
+      outdated: Record<string, string | undefined> = {},
+    ): Promise<ClusterStatus['self'][]> {
+      const CLUSTER_DNS = join(directory, 'cached.json');
+      writeFileSync(CLUSTER_DNS, JSON.stringify({ ...names, ...outdated }));
+      const words = [MAIN, 'status', '--json', '--admin', `https://n0.svc:${admin}`];
+      const { stdout } = await promisify(execFile)(process.execPath, words, {
+        env: { ...env, CLUSTER_DNS, LOCKSTEP_CACERT: authority.ca },
+      });
+      return JSON.parse(stdout).members.map((row: { status: unknown }) => row.status);
+    }
+    const connections = async () =>
+      (await status()).map((row) => row?.peers.filter((one) => one.connected).length);
+    await expect.poll(connections, PATIENT).toEqual([2, 2, 2]);
+
+    // The old address is unused, the name has no entry yet, and another member has the old address.
+    for (const old of ['127.0.0.4', undefined, '127.0.0.3']) {
+      const rows = await status({ 'n1.svc': old });
+      expect(
+        rows.map((row) => row?.name),
+        old,
+      ).toEqual(['n0', 'n1', 'n2']);
+    }
+  },
+);

@@ -77,6 +77,8 @@ export interface LinkInfo {
   readonly featureLevel?: number;
   /** The level at which the member holds the cluster, if it does. */
   readonly heldLevel?: number | undefined;
+  /** The IP address that the member has reported, if its own address is a DNS name. */
+  readonly ip?: string | undefined;
 }
 
 export interface NetworkHandler {

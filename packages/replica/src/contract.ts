@@ -209,6 +209,8 @@ export interface ReplicaStatus {
   readonly peers: readonly {
     readonly id: MemberId;
     readonly connected: boolean;
+    /** The IP address that it has reported, while it is connected and has a DNS name. */
+    readonly ip?: string | undefined;
     /** Time since its last frame. Infinity if this process has received none. */
     readonly silentMs?: number;
     /** True for a learner that the leader considers ready for promotion. */

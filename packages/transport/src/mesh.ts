@@ -465,6 +465,7 @@ class WebSocketMesh implements Mesh {
       link: ++this.#links,
       featureLevel: levels.newest,
       heldLevel: levels.held,
+      ip: peer.location?.ip,
     };
     peer.info = info;
     this.#log(`peer connection ${info.link} with member ${member} is up`);

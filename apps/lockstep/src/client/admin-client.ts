@@ -1,6 +1,7 @@
 // Requests to the admin ports of a cluster. A read goes to whichever member answers. A change goes
 // to one member, and to a second one only if the first certainly did not apply it.
 import type { IncomingMessage } from 'node:http';
+import type { LookupFunction } from 'node:net';
 import type { ClusterStatus, LockTable, MemberTable, OptionTable } from '@lockstep/admin';
 import { ERRORS } from '@lockstep/model';
 import {
@@ -57,8 +58,9 @@ export async function askOne<T>(
   address: string,
   path: string,
   withinMs = ANSWER_MS_MAX,
+  lookup?: LookupFunction,
 ): Promise<T> {
-  return readJson<T>(address, await openOne(address, path, withinMs), withinMs);
+  return readJson<T>(address, await openOne(address, path, withinMs, { lookup }), withinMs);
 }
 
 /** Sends a change to one member, which needs no quorum. Throws that member's own AdminFailure. */
@@ -193,7 +195,11 @@ async function openOne(
   address: string,
   path: string,
   withinMs: number,
-  { body, cancel }: { body?: object; cancel?: AbortSignal } = {},
+  {
+    body,
+    cancel,
+    lookup,
+  }: { body?: object; cancel?: AbortSignal; lookup?: LookupFunction | undefined } = {},
 ): Promise<IncomingMessage> {
   const url = `${address.includes('://') ? '' : 'http://'}${address}${path}`;
   const credentials = { security: memberSecurity(), token: adminTokenFor(address) };
@@ -201,7 +207,7 @@ async function openOne(
   try {
     return await withDeadline(withinMs + uploadMs, async (late) => {
       const signal = cancel === undefined ? late : AbortSignal.any([late, cancel]);
-      const response = await openHttp(url, { signal, body, ...credentials });
+      const response = await openHttp(url, { signal, body, lookup, ...credentials });
       const { statusCode = 0, headers } = response;
       if (statusCode !== 200) throw failureOfAnswer(address, statusCode, await textOf(response));
       if (!headers['content-type']?.startsWith('text/html')) return response;

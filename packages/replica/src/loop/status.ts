@@ -33,6 +33,7 @@ export function statusOf(parts: Parts): ReplicaStatus {
     peers: others.map((id) => ({
       id,
       connected: parts.isLinked(id),
+      ip: parts.links.get(id)?.ip,
       silentMs: nowMs - parts.contact.heardMs(id),
       caughtUp: parts.membership.catchUp.has(id),
       match: progress.get(id)?.match ?? 0,

@@ -1,8 +1,9 @@
 import type { ForwardingView } from '@lockstep/adapter-redis';
 import type { ClusterStatus, MemberStatus } from '@lockstep/admin';
 import { formatBytes, printable } from '@lockstep/model';
+import { lookupAs } from '@lockstep/transport';
 import colors from 'picocolors';
-import { askAny, askStatus } from '../../client/admin-client.ts';
+import { askAny, askOne, askStatus } from '../../client/admin-client.ts';
 import type { AdminFailure } from '../../client/admin-failure.ts';
 import { forTerminal, printJson } from '../../client/output.ts';
 import { describeForwarding, FORWARDING_PATH } from '../../client/redis-forwarding.ts';
@@ -19,12 +20,11 @@ export async function printStatus(addresses: readonly string[], json: boolean): 
     members.map(async (member) => {
       if (member.id === self.id) return self;
       if (member.admin === '') return undefined;
-      const answer = await askAny<ClusterStatus>([member.admin], '/status').catch(
-        (failure: AdminFailure) => {
-          if (failure.kind === 'denied') denying.add(member.id);
-        },
-      );
-      return answer?.self;
+      const ip = self.peers.find(({ id }) => id === member.id)?.ip;
+      const row = await askMember(member, ip);
+      if (row !== 'denied') return row;
+      denying.add(member.id);
+      return undefined;
     }),
   );
   const levelHold = [self, ...rows].find(
@@ -63,6 +63,27 @@ export async function printStatus(addresses: readonly string[], json: boolean): 
   if (self.memoryLimitBytes || self.outOfSpace) console.log(spaceLine(forTerminal(self)));
   if (forwarding) console.log(printable(forwarding));
   if (rows.some((row) => row === undefined)) process.exitCode = 1;
+}
+
+/**
+ * A DNS cache may still have a moved member's old address, so `ip` gets a second try. That needs
+ * TLS: outside the members' network, the same IP address may belong to any machine.
+ */
+async function askMember(
+  { id, admin }: ClusterStatus['members'][number],
+  ip: string | undefined,
+): Promise<MemberStatus | 'denied' | undefined> {
+  const hasSecondTry = ip !== undefined && admin.startsWith('https://');
+  for (const lookup of hasSecondTry ? [undefined, lookupAs(ip)] : [undefined]) {
+    try {
+      const { self } = await askOne<ClusterStatus>(admin, '/status', undefined, lookup);
+      // Another member may have got the old address, and one certificate may name both.
+      if (self.id === id) return self;
+    } catch (error) {
+      if ((error as AdminFailure).kind === 'denied') return 'denied';
+    }
+  }
+  return undefined;
 }
 
 /** The cluster's feature level, and the members that must be upgraded before it can rise. */
