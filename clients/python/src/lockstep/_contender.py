@@ -8,7 +8,6 @@ If the next waiter belongs to the same client, the release also carries that wai
 """
 
 import asyncio
-from collections.abc import Callable
 from contextlib import suppress
 from math import inf
 
@@ -34,15 +33,17 @@ class Contender:
 
     _last_read: Answer
 
-    def __init__(self, leases: Leases, claim: Claim, wake: Callable[[], None]) -> None:
+    def __init__(self, leases: Leases, claim: Claim) -> None:
         self.lease: Lease | None = None
         self.keys: list[bytes] = []
         self.token = 0
         self.is_removed = False
         # Another client writes the key again to ask for a step-down.
         self.is_rewritten = False
+        # The holder waits for this. It is settled when the keys or the lease may have changed.
+        self.changed = Reply()
         self._leases, self._connection = leases, leases.connection
-        self._claim, self._wake = claim, wake
+        self._claim = claim
         # This many of the nearest older contenders decide about the claim.
         self._depth = claim.permits or 1
         self._limit = self._depth + 1
@@ -98,7 +99,7 @@ class Contender:
                 await self._look()
             except ClientError:
                 await asyncio.sleep(PAUSE)
-            self._wake()
+            self.changed.settle(None)
 
     def stop_renewing(self) -> None:
         if self.lease:
@@ -193,7 +194,7 @@ class Contender:
     def _on_lease(self) -> None:
         self._renewed.settle(None)
         if self.lease and self.lease.is_gone:
-            self._wake()
+            self.changed.settle(None)
 
     async def _look(self, *others: Fields) -> Message:
         """Reads the keys, and `others` at the same revision."""

@@ -53,6 +53,10 @@ def enclosing() -> list[Tenure]:
     return [each for each in entered.get() if each.token and each.is_open]
 
 
+def nothing() -> None:
+    pass
+
+
 class Move(NamedTuple):
     state: State
     reason: Reason
@@ -73,7 +77,7 @@ class Tenure:
         # Its caller has left the client, and no other work can have it. `grace` then releases it.
         self.is_abandoned = False
         # Returns the program's `Hold`, while that exists.
-        self.hold: Callable[[], object] = lambda: None
+        self.hold: Callable[[], object] = nothing
         # Cancels an asyncio block.
         self.scope: asyncio.Timeout | None = None
         # Whether its task has been cancelled since the block began, other than by `scope`.
@@ -91,7 +95,7 @@ class Tenure:
         self._lease: Lease | None = None
         # Other holds may renew the lease after this one has stopped.
         self._safe_until = self._expires_at = inf
-        self._wake: Callable[[], object] = lambda: None
+        self._wake: Callable[[], object] = nothing
         # The task of `run`, while a stop has to cancel it.
         self._waiter: asyncio.Task[Any] | None = None
         self._enter_context()
@@ -227,9 +231,8 @@ class Tenure:
 
     async def run(self, leases: Leases, post: Callable[[Callable[[], None]], None]) -> None:
         """`post` runs a callback on the client's thread."""
-        self._changed = Reply()
+        self._contender = Contender(leases, self.claim)
         self._wake = partial(post, self._on_wake)
-        self._contender = Contender(leases, self.claim, self._on_change)
         try:
             await self._wait(leases)
             self.outer = []
@@ -238,6 +241,7 @@ class Tenure:
                 await self._hold(self._lease, leases.connection)
             self._is_released = await self._contender.leave()
         finally:
+            self._wake = nothing  # Otherwise only the garbage collector could free this tenure.
             self.abort(ClientClosedError())
 
     def abort(self, error: BaseException) -> None:
@@ -278,7 +282,7 @@ class Tenure:
                 was_full = True
                 await asyncio.sleep(FULL_PAUSE)
             await self._contender.leave()
-            self._contender = Contender(leases, self.claim, self._on_change)
+            self._contender = Contender(leases, self.claim)
 
     async def _hold(self, lease: Lease, connection: Connection) -> None:
         is_reported, watch, watch_at = False, None, self.granted_at + WATCH_AFTER
@@ -299,10 +303,10 @@ class Tenure:
                 self._safe_until = min(self._safe_until, lease.safe_until)
                 self._expires_at = min(self._expires_at, lease.expires_at)
                 due = self._expires_at if self.why(State.LOST) else self._safe_until
-            self._changed = Reply()
+            self._contender.changed = changed = Reply()
             if (now := monotonic()) >= watch_at:
                 watch, watch_at = connection.spawn(self._contender.follow()), inf
-            await self._changed.within(min(due, watch_at) - now)
+            await changed.within(min(due, watch_at) - now)
         if watch:
             watch.cancel()
         if is_over == "closed":  # The program may never call `release`, which would end the span.
@@ -316,10 +320,7 @@ class Tenure:
         if self._waiter and (self._moves or not self.is_open):
             self._waiter.cancel()
             self._waiter = None
-        self._on_change()
-
-    def _on_change(self) -> None:
-        self._changed.settle(None)
+        self._contender.changed.settle(None)
 
     def _grace_ends(self) -> float:
         return self._moves[0].at + self.settings.grace if self._moves else inf
