@@ -30,6 +30,8 @@ CLEAN_UP_MAX = 1
 class Lease:
     def __init__(self, connection: Connection, ttl: int, margin: float | None) -> None:
         self.id, self.sent_at = 0, -inf
+        # From then on, only the margin is left.
+        self.safe_until = -inf
         self.is_gone = False
         # It takes no new contenders, and is revoked after its last one.
         self.is_retired = False
@@ -50,11 +52,6 @@ class Lease:
         return 0 if self.is_gone else self.sent_at + self._ttl
 
     @property
-    def safe_until(self) -> float:
-        """When only the margin is left."""
-        return self.sent_at + self._window
-
-    @property
     def _window(self) -> float:
         return self._ttl - (self._margin or self._ttl / 3)
 
@@ -68,7 +65,8 @@ class Lease:
         async with self._granting:
             if not self.id:
                 grant = await self._connection.call(GRANT, {"ttl": self._ttl}, since=since)
-                self.id, self._ttl, self.sent_at = grant.reply.id, grant.reply.ttl, grant.sent_at
+                self.id, self._ttl = grant.reply.id, grant.reply.ttl
+                self._confirm(grant.sent_at)
                 self._audited = grant.session
                 self._wake.settle(None)
 
@@ -113,6 +111,9 @@ class Lease:
             task.cancel()
         await self._revoke()
 
+    def _confirm(self, sent_at: float) -> None:
+        self.sent_at, self.safe_until = sent_at, sent_at + self._window
+
     def _notify(self) -> None:
         self._wake.settle(None)
         for listener in list(self.listeners):
@@ -137,7 +138,7 @@ class Lease:
                 continue
             if answer.reply.ttl <= 0:
                 return self.gone()
-            self.sent_at = answer.sent_at
+            self._confirm(answer.sent_at)
             if answer.session is not self._audited:
                 self._connection.spawn(self._audit())
             return self._notify()

@@ -112,8 +112,7 @@ class Tenure:
     @property
     def is_working(self) -> bool:
         """Whether it was granted, and its work or one of its steps still runs."""
-        has_step = not all(step.done() for step in self._last_steps or ())
-        return bool(self.token) and not self.is_inherited and (self.is_open or has_step)
+        return bool(self.token) and not self._has_work_ended() and not self.is_inherited
 
     @property
     def expires_in(self) -> float:
@@ -140,23 +139,8 @@ class Tenure:
         """Applies what has happened, and returns why the hold has ended."""
         if self.is_inherited:
             return "forked"
-        if lease := self._lease:
-            now = monotonic()
-            if self._contender.is_removed or lease.is_gone:
-                self._move(State.LOST, "removed")
-            if now >= self._grace_ends():
-                self._move(State.EXPIRING if self._is_term else State.LOST, self._moves[0].reason)
-                if self.is_abandoned:
-                    self._move(State.RELEASED, "closed")
-            if now >= min(lease.safe_until, self._safe_until):
-                self._move(State.LOST, self.why(State.EXPIRING) or "unconfirmed")
-            if now >= min(lease.expires_at, self._expires_at):
-                self._move(State.RELEASED, "unconfirmed")
-            if self._contender.is_rewritten:
-                self.ask_to_stop("step-down")
-        if self._last_steps is not None:
-            is_done = all(step.done() for step in self._last_steps)
-            self._move(State.RELEASED if is_done else State.SIGNALLED, "released")
+        if not self.why(State.RELEASED):
+            self._advance()
         return self.why(State.LOST)
 
     def is_stopping(self) -> bool:
@@ -321,6 +305,27 @@ class Tenure:
             self._waiter.cancel()
             self._waiter = None
         self._contender.changed.settle(None)
+
+    def _advance(self) -> None:
+        if lease := self._lease:
+            now = monotonic()
+            if self._contender.is_removed or lease.is_gone:
+                self._move(State.LOST, "removed")
+            if now >= self._grace_ends():
+                self._move(State.EXPIRING if self._is_term else State.LOST, self._moves[0].reason)
+                if self.is_abandoned:
+                    self._move(State.RELEASED, "closed")
+            if now >= min(lease.safe_until, self._safe_until):
+                self._move(State.LOST, self.why(State.EXPIRING) or "unconfirmed")
+            if now >= min(lease.expires_at, self._expires_at):
+                self._move(State.RELEASED, "unconfirmed")
+            if self._contender.is_rewritten:
+                self.ask_to_stop("step-down")
+        if self._last_steps is not None:
+            self._move(State.RELEASED if self._has_work_ended() else State.SIGNALLED, "released")
+
+    def _has_work_ended(self) -> bool:
+        return self._last_steps is not None and all(step.done() for step in self._last_steps)
 
     def _grace_ends(self) -> float:
         return self._moves[0].at + self.settings.grace if self._moves else inf
