@@ -138,6 +138,24 @@ def test_a_wait_has_its_outcome(client, name, lockstep_server, spans):
     assert outcomes == ["granted", "busy", "timeout", "cancelled", "released", "failed"]
 
 
+LATE_SDK = """
+import sys, lockstep
+from opentelemetry import context, trace
+from opentelemetry.sdk.trace import TracerProvider
+with lockstep.connect(sys.argv[1], timeout=60) as client:
+    before = context.get_current()
+    with client.lock("late-sdk"):
+        print(context.get_current() == before)
+    trace.set_tracer_provider(TracerProvider())
+    with client.lock("late-sdk"):
+        print(trace.get_current_span().name)
+"""
+
+
+def test_holds_become_spans_once_the_program_sets_up_an_sdk(run):
+    assert run(LATE_SDK) == ["True", "lockstep.hold"]
+
+
 def test_the_log_follows_a_failover_and_a_lock(lockstep_server, name, logged):
     wrong = lockstep_server.addresses["control"]
     with lockstep.connect([wrong, lockstep_server.etcd]) as client:

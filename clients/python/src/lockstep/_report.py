@@ -4,6 +4,7 @@ They have no secret, no value and no text of the program's exceptions.
 """
 
 import sys
+from functools import cache
 from logging import DEBUG, INFO, WARNING
 from typing import Any
 
@@ -24,7 +25,9 @@ class Report:
         # A program that uses OpenTelemetry has imported these. Others do not pay for them.
         self._trace: Any = sys.modules.get("opentelemetry.trace")
         self._context: Any = sys.modules.get("opentelemetry.context")
+        self._tracer: Any = None
         self._parent: Any = None
+        self._parent_span: Any = None
         self._span: Any = None
         self._has_left = False
         # The first thread that takes an entry reports it.
@@ -33,8 +36,10 @@ class Report:
     def waiting(self) -> None:
         self._due["wait"] = True
         if hasattr(self._trace, "__all__"):  # Not while another thread is still importing it.
+            self._tracer = tracer_of(self._trace)
             self._restore_context()
             self._parent = self._context.get_current()
+            self._parent_span = self._trace.get_current_span(self._parent)
             self._start("lockstep.wait")
         self._log(DEBUG, "wait", "Waiting for %r")
 
@@ -51,13 +56,13 @@ class Report:
         self._facts["token"] = token
         self._end_wait("grant", "granted", "Got %r after %.3f s, with token %d", token)
         self._since, self._due = monotonic(), {"loss": True, "end": True}
-        if self._span:
+        if self._tracer:
             self._start("lockstep.hold")
-            # A term or a hold from `acquire` can last for weeks. As the root of a trace, it would
-            # collect every request and job of that time.
-            if is_block or self._trace.get_current_span(self._parent).get_span_context().is_valid:
-                inside = self._trace.set_span_in_context(self._span)
-                self._context.attach(self._context.set_value(CONTEXT_KEY, self, inside))
+        # A term or a hold from `acquire` can last for weeks. As the root of a trace, it would
+        # collect every request and job of that time.
+        if self._span and (is_block or self._parent_span.get_span_context().is_valid):
+            inside = self._trace.set_span_in_context(self._span)
+            self._context.attach(self._context.set_value(CONTEXT_KEY, self, inside))
 
     def lost(self, reason: Reason) -> None:
         if self._due.pop("loss", False):
@@ -96,11 +101,11 @@ class Report:
             log(level, event, message, self._claim.name, *args, **self._facts, **facts)
 
     def _start(self, name: str) -> None:
-        tracer = self._trace.get_tracer("lockstep")
-        self._span = tracer.start_span(name, self._parent, attributes=attributes(self._facts))
+        span = self._tracer.start_span(name, self._parent, attributes=attributes(self._facts))
+        # Without an SDK, the API hands back the parent, which there is no need to activate or end.
+        self._span = None if span is self._parent_span else span
 
     def _end(self, **facts: object) -> None:
-        # Without an SDK, the API may hand back the caller's own span, which does not record.
         if self._span and self._span.is_recording():
             self._span.set_attributes(attributes(self._facts | facts))
             if facts["outcome"] in ("lost", "failed", "release-failed"):
@@ -113,6 +118,12 @@ class Report:
             if self._trace.get_current_span() is not report._span:
                 return
             self._context.attach(report._parent)
+
+
+@cache
+def tracer_of(trace: Any) -> Any:
+    """The tracer also follows a provider that the program sets later."""
+    return trace.get_tracer("lockstep")
 
 
 def attributes(facts: dict[str, object]) -> dict[str, str]:
