@@ -10,6 +10,7 @@ import os
 from collections.abc import Callable, Sequence
 from concurrent.futures import Future
 from contextvars import ContextVar
+from dataclasses import dataclass, field
 from enum import IntEnum
 from functools import partial
 from logging import WARNING
@@ -63,41 +64,56 @@ class Move(NamedTuple):
     at: float
 
 
+# Without slots, an object with over 30 attributes gets a dict, which is slow to fill and to read.
+@dataclass(slots=True, eq=False, repr=False)
 class Tenure:
-    def __init__(self, claim: Claim, settings: Settings, caller: Caller) -> None:
-        self.claim, self.settings, self.caller, self.token = claim, settings, caller, 0
-        self.decided, self.stopping, self.signal, self.left = Latch(), Latch(), Latch(), Latch()
-        self.report = Report(claim)
-        self.outer, self.since = enclosing(), monotonic()
-        self.thread, self.granted_at = this_thread(), inf
-        self.entry: Literal["with", "enter", "acquire"] = "acquire"
-        # Only for a hold from `acquire`.
-        self.start: Start | None = None
-        self.is_disowned = False
-        # Its caller has left the client, and no other work can have it. `grace` then releases it.
-        self.is_abandoned = False
-        # Returns the program's `Hold`, while that exists.
-        self.hold: Callable[[], object] = nothing
-        # Cancels an asyncio block.
-        self.scope: asyncio.Timeout | None = None
-        # Whether its task has been cancelled since the block began, other than by `scope`.
-        self.was_cancelled: Callable[[], bool] = lambda: False
-        # Is false once nothing can end the block any more.
-        self.guard: Callable[[], object] = lambda: True
-        # What the work runs in executors, with the future that it awaits for each.
-        self.steps: dict[Future[Any], asyncio.Future[Any]] = {}
-        # Set when the work ends. The release waits for these steps.
-        self._last_steps: Sequence[Future[Any]] | None = None
-        self._moves: list[Move] = []
-        self._failure: BaseException | None = None
-        self._is_term, self._process = claim.is_term, process()
-        self._is_released = False
-        self._lease: Lease | None = None
-        # Other holds may renew the lease after this one has stopped.
-        self._safe_until = self._expires_at = inf
-        self._wake: Callable[[], object] = nothing
-        # The task of `run`, while a stop has to cancel it.
-        self._waiter: asyncio.Task[Any] | None = None
+    claim: Claim
+    settings: Settings
+    caller: Caller
+    token: int = 0
+    decided: Latch = field(default_factory=Latch)
+    stopping: Latch = field(default_factory=Latch)
+    signal: Latch = field(default_factory=Latch)
+    left: Latch = field(default_factory=Latch)
+    report: Report = field(init=False)
+    outer: list[Tenure] = field(default_factory=enclosing)
+    since: float = field(default_factory=monotonic)
+    thread: Caller = field(default_factory=this_thread)
+    granted_at: float = inf
+    entry: Literal["with", "enter", "acquire"] = "acquire"
+    # Only for a hold from `acquire`.
+    start: Start | None = None
+    is_disowned: bool = False
+    # Its caller has left the client, and no other work can have it. `grace` then releases it.
+    is_abandoned: bool = False
+    # Returns the program's `Hold`, while that exists.
+    hold: Callable[[], object] = nothing
+    # Cancels an asyncio block.
+    scope: asyncio.Timeout | None = None
+    # Whether its task has been cancelled since the block began, other than by `scope`.
+    was_cancelled: Callable[[], bool] = lambda: False
+    # Is false once nothing can end the block any more.
+    guard: Callable[[], object] = lambda: True
+    # What the work runs in executors, with the future that it awaits for each.
+    steps: dict[Future[Any], asyncio.Future[Any]] = field(default_factory=dict)
+    # Set when the work ends. The release waits for these steps.
+    _last_steps: Sequence[Future[Any]] | None = None
+    _moves: list[Move] = field(default_factory=list)
+    _failure: BaseException | None = None
+    _is_term: bool = field(init=False)
+    _process: tuple[int, int] = field(default_factory=process)
+    _is_released: bool = False
+    _contender: Contender = field(init=False)
+    _lease: Lease | None = None
+    # Other holds may renew the lease after this one has stopped.
+    _safe_until: float = inf
+    _expires_at: float = inf
+    _wake: Callable[[], object] = nothing
+    # The task of `run`, while a stop has to cancel it.
+    _waiter: asyncio.Task[Any] | None = None
+
+    def __post_init__(self) -> None:
+        self.report, self._is_term = Report(self.claim), self.claim.is_term
         self._enter_context()
 
     @property
