@@ -84,7 +84,7 @@ class Engine:
         self._settings = settings
         self._jobs = deque[Tenure | Call[Any]]()
         self._posted = deque[Callable[[], None]]()
-        self._running: dict[Tenure, asyncio.Task[None]] = {}
+        self._running: dict[Tenure, asyncio.Task[None] | None] = {}
         self._is_used = self._is_started = self._is_probing = self._is_closing = False
         # The thread has been woken, and has not yet looked for jobs.
         self._is_woken = False
@@ -177,13 +177,15 @@ class Engine:
         self._is_woken = False
         if self._is_closing and not self._running:
             return  # `_end` aborts the jobs that come now.
-        while self._jobs:
+        # Jobs that arrive meanwhile wake the thread again, so that they cannot hold up renewals.
+        for _ in range(len(self._jobs)):
             if isinstance(job := self._jobs.popleft(), Call):
                 leases.connection.spawn(job.run(leases))
             elif self.is_closed:
                 job.abort(ClientClosedError())
             else:
-                self._running[job] = asyncio.create_task(self._run_tenure(job, leases))
+                # The task adds itself to `_running`, because it may end before this call returns.
+                asyncio.create_task(self._run_tenure(job, leases), eager_start=True)  # noqa: RUF006
         while self._posted:
             self._posted.popleft()()
         if self.is_closed and not self._is_closing:
@@ -193,6 +195,7 @@ class Engine:
                 tenure.ask_to_stop("closed")
 
     async def _run_tenure(self, tenure: Tenure, leases: Leases) -> None:
+        self._running[tenure] = asyncio.current_task()
         try:
             await tenure.run(leases, self._post)
         finally:
