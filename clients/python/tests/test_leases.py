@@ -39,6 +39,18 @@ def test_a_failed_release_is_repeated(lockstep_server, name, is_free, logged):
         assert is_free(name, wait=30)
 
 
+def test_a_release_gives_up_before_the_clients_timeout(
+    client, lockstep_server, name, logged, monkeypatch
+):
+    monkeypatch.setattr("lockstep._contender.LEAVE_MAX", 0.2)
+    try:
+        with client.lock(name, ttl=600):
+            lockstep_server.disconnect()
+        assert logged("release").lockstep_outcome == "release-failed"
+    finally:
+        lockstep_server.reconnect()
+
+
 def test_a_hold_starts_on_a_fresh_lease(client, name):
     with client.lock("neighbour") as first:
         first.signal.wait(0.6)
