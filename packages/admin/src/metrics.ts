@@ -1,3 +1,4 @@
+import { setImmediate as nextIteration } from 'node:timers/promises';
 import { openFiles } from '@lockstep/listener';
 import type { Clock } from '@lockstep/model';
 import type { Replica } from '@lockstep/replica';
@@ -14,6 +15,21 @@ const COSTLY = [
   ...['nodejs_active_handles', 'nodejs_active_handles_total', 'nodejs_active_resources'],
   ...['nodejs_active_resources_total', 'process_open_fds'],
 ];
+
+const SLICE_MS = 5;
+
+/** Like `registry.metrics()`, which takes over 100 ms in one piece during a full collection. */
+async function render(registry: Registry): Promise<string> {
+  const texts: string[] = [];
+  let endMs = performance.now() + SLICE_MS;
+  for (const { name } of registry.getMetricsAsArray()) {
+    texts.push(await registry.getSingleMetricAsString(name));
+    if (performance.now() < endMs) continue;
+    await nextIteration();
+    endMs = performance.now() + SLICE_MS;
+  }
+  return `${texts.join('\n\n')}\n`;
+}
 
 /** Prometheus text of this member; gauges read the replica when they are scraped. */
 export class Metrics {
@@ -107,12 +123,12 @@ export class Metrics {
 
   /** `text`, and the series that name tenants. */
   async textWithTenants(): Promise<string> {
-    return (await this.text()) + (await this.#aboutTenants.metrics());
+    return (await this.text()) + (await render(this.#aboutTenants));
   }
 
   /** Rendering takes milliseconds, so concurrent scrapes share one result. */
   text(): Promise<string> {
-    this.#rendering ??= this.#registry.metrics().finally(() => {
+    this.#rendering ??= render(this.#registry).finally(() => {
       this.#rendering = undefined;
     });
     return this.#rendering;

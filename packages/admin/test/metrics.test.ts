@@ -28,6 +28,22 @@ describe('metrics', () => {
     expect(await metrics.text()).not.toBe(await first);
     expect(reads).toBeGreaterThan(before);
   });
+
+  it('let other work run while they are slow to render', async () => {
+    let nowMs = 0;
+    const now = vi.spyOn(performance, 'now').mockImplementation(() => nowMs);
+    onTestFinished(() => now.mockRestore());
+    let turns = 0;
+    const status = () => {
+      nowMs += 10;
+      setImmediate(() => turns++);
+      return { term: turns, commitIndex: turns, appliedIndex: 1, logBytes: 0, pendingCommands: 0 };
+    };
+    const state = { revision: 1, liveBytes: 0, option: () => 0 };
+    const text = await new Metrics({ status, state } as unknown as Replica).text();
+    const read = (name) => Number(new RegExp(`^lockstep_${name} (.+)$`, 'm').exec(text)![1]);
+    expect(read('commit_index')).toBe(read('term') + 1);
+  });
 });
 
 describe('the delay of the event loop', () => {
