@@ -18,8 +18,12 @@ export type LevelDatabase = ClassicLevel<Uint8Array, Uint8Array>;
 /** Limit on the records of a snapshot page, in addition to the limit in bytes. */
 const PAGE_RECORDS_MAX = 10_000;
 
-/** A batch may have 50,000 changes at microseconds each, so yield to the event loop in between. */
-const CHANGES_PER_ITERATION = 1000;
+/**
+ * A batch may have 50,000 changes, so it yields to the event loop after this long. A fixed number
+ * of changes would not do: each takes many times longer during a full garbage collection.
+ */
+const SLICE_MS = 5;
+const CHANGES_PER_CLOCK_READ = 50;
 const FEW_CHANGES = 64;
 
 const SPACE_RETRY_MS = 1000;
@@ -103,11 +107,14 @@ export class LevelCheckpointStore implements CheckpointStore {
   async #writeBatch(changes: Iterable<CheckpointChange>, sync: boolean): Promise<void> {
     const few: CheckpointChange[] = [];
     let many: LevelBatch | undefined;
+    let endMs = performance.now() + SLICE_MS;
     for (const change of changes) {
-      if (many !== undefined) {
-        if (add(many, change).length % CHANGES_PER_ITERATION === 0) await nextIteration();
-      } else if (few.push(change) > FEW_CHANGES) {
-        many = few.reduce(add, this.#database.batch());
+      if (many === undefined) {
+        if (few.push(change) > FEW_CHANGES) many = few.reduce(add, this.#database.batch());
+      } else if (add(many, change).length % CHANGES_PER_CLOCK_READ === 0) {
+        if (performance.now() < endMs) continue;
+        await nextIteration();
+        endMs = performance.now() + SLICE_MS;
       }
     }
     await (many?.write({ sync }) ?? this.#database.batch(few.map(operationOf), { sync }));
