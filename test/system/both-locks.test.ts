@@ -258,8 +258,10 @@ describe.runIf(process.platform === 'linux')('lockstep lock with both locks', ()
     ])("ends by --wait at a %s etcd port, before the client's own limit", async (name, open) => {
       const address = await open();
       const run = lockAt(address, name, '--wait', '1s');
-      expect([await run.exit, await redis.call('EXISTS', `${name} ${what}`)]).toEqual([75, 0]);
-      expect(run.stderr).toMatch(new RegExp(`could not be acquired within 1000 ms.*${address}: `));
+      expect([await run.exit, await redis.call('EXISTS', `${name} ${what}`)]).toEqual([1, 0]);
+      expect(run.stderr).toMatch(
+        new RegExp(`no etcd address answered within --wait: ${address}: `),
+      );
       expect(run.stderr).not.toContain('10000 ms');
     });
 

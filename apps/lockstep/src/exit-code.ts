@@ -30,7 +30,7 @@ export const EXIT_CODES = {
   timedOut: {
     code: 75,
     command: 'lock',
-    meaning: 'The lock was not free, or no member answered, within `--wait`.',
+    meaning: 'The lock was not free, or the members stopped answering, within `--wait`.',
   },
   lost: {
     code: 76,

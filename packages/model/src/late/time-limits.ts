@@ -58,7 +58,7 @@ export const ARRIVAL_RESOLUTION_MS = 5;
 /** The commands of a run travel with one arrival, so they must have arrived this close together. */
 export const RUN_SPAN_MS = 25;
 
-/** After an adapter resumes a paused socket, its backlog counts as read within this time. */
+/** For at most this long after a paused socket is resumed, its input dates from the pause. */
 export const RESUMING_MS = 100;
 
 /** Between two timers of this length, the event loop reads all sockets. */

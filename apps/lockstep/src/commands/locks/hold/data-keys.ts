@@ -1,4 +1,4 @@
-// etcd's lock waits for every older key below its name, and data never leaves that queue.
+// A lock waits for older data below its name, which never leaves the queue.
 import type { Entry } from '@lockstep/client';
 import { shownName, spellingOf } from '@lockstep/model/names';
 import type { Say } from './held.ts';

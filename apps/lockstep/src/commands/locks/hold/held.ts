@@ -15,7 +15,7 @@ export interface Held {
   release(): Promise<void>;
 }
 
-/** `--wait` ran out. The message is empty if the lock was taken, and otherwise says what failed. */
+/** `--wait` ran out. The message says what failed. It is empty if another client held the lock. */
 export class WaitOver extends Error {}
 
 /** The time from SIGTERM to SIGKILL. */

@@ -13,7 +13,7 @@ import { monotonicMs } from '../../../client/deadline.ts';
 import { connectWith, createClientWith, type EtcdFlags } from '../../../client/etcd-client.ts';
 import { checkForData } from './data-keys.ts';
 import { holdInEtcd, reportFailedReleases } from './etcd-hold.ts';
-import { watchOutage } from './etcd-outage.ts';
+import { NeverAnswered, watchOutage } from './etcd-outage.ts';
 import { type Held, type Say, WaitOver } from './held.ts';
 import { onlyRedisAdvice, type Ports, type RedisPort } from './ports.ts';
 import { holdInRedis } from './redis-hold.ts';
@@ -64,19 +64,15 @@ export class Locker {
     return new Locker(claim, { redis: named, etcd }, client);
   }
 
-  /** Throws `WaitOver` if the name is not free in time, or no member answers in time. */
+  /** Throws `WaitOver` if the name is not free in time, or the members stop answering. */
   async take(signal: AbortSignal): Promise<OwnedHold> {
     const { endMs } = this.#claim;
     const outage = new AbortController();
-    const stopWatching = watchOutage(this.#endpoints, endMs, (failures) =>
-      outage.abort(explained(new WaitOver(failures), this.#redis)),
+    const stopWatching = watchOutage(this.#endpoints, endMs, (error) =>
+      outage.abort(explained(error, this.#redis)),
     );
     try {
       return await this.#repeatAttempts(AbortSignal.any([signal, outage.signal]));
-    } catch (error) {
-      // With many silent endpoints, the client's own limit ends its first round.
-      const isOver = error instanceof UnreachableError && monotonicMs() >= endMs;
-      throw isOver ? new WaitOver(error.message) : error;
     } finally {
       stopWatching();
     }
@@ -155,7 +151,9 @@ function together(first: Held, second: Held | undefined): Held | undefined {
 function explained(error: unknown, redis: RedisPort | undefined): unknown {
   if (redis !== undefined && error instanceof Error) {
     const cause = error.message.replace(/\.$/, '');
-    const isOutage = error instanceof UnreachableError || error instanceof WaitOver;
+    const isOutage = [UnreachableError, WaitOver, NeverAnswered].some(
+      (one) => error instanceof one,
+    );
     const other = isOutage ? 'Set LOCKSTEP_ENDPOINTS' : 'Fix that';
     error.message = `the etcd lock failed: ${cause}. ${other}, or ${onlyRedisAdvice(redis)}.`;
   }
