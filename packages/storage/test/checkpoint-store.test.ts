@@ -1,5 +1,5 @@
 import { promisify } from 'node:util';
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { LevelCheckpointDirectory } from '../src/level-checkpoint-directory.ts';
 import { runCheckpointStoreSuite } from '../src/testing/checkpoint-store-suite.ts';
 import { MemoryCheckpointDisk } from '../src/testing/memory-checkpoint-store.ts';
@@ -29,6 +29,26 @@ it.each([64, 65, 200])('classic-level stores %i changes from an iterator', async
   await new Promise((done) => store.close(done));
   await dispose();
   expect(values.map((value) => value?.[0])).toEqual(keys.map(([first]) => first));
+});
+
+it('classic-level lets other work run while a batch is slow to build', async () => {
+  const { path, dispose } = await temporaryDirectory();
+  const directory = new LevelCheckpointDirectory(path);
+  const store = await promisify(directory.open.bind(directory))('a', true);
+  let built = 0;
+  // Each change takes a millisecond.
+  const now = vi.spyOn(performance, 'now').mockImplementation(() => built);
+  onTestFinished(() => now.mockRestore());
+  function* changes() {
+    for (; built < 900; built++) yield { key: Buffer.from(`${built}`), value: Uint8Array.of(1) };
+  }
+  const builtAtOtherWork = new Promise((resolve) => setImmediate(() => resolve(built)));
+  await promisify(store.write.bind(store))(changes(), true);
+  const [last] = await promisify(store.getMany.bind(store))([Buffer.from('899')]);
+  await new Promise((done) => store.close(done));
+  await dispose();
+  expect(await builtAtOtherWork).toBeLessThan(200);
+  expect(last?.[0]).toBe(1);
 });
 
 describe('memory checkpoint under a power loss', () => {
