@@ -4,6 +4,7 @@
 import { cpSync, existsSync, realpathSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { basename, dirname, join, relative, sep } from 'node:path';
 import { pathToFileURL } from 'node:url';
+import { CACHE } from './bundle.js';
 import {
   APP,
   build,
@@ -99,6 +100,8 @@ function stage(directory) {
         }
       }
       if (statSync(path).isDirectory()) return !name.startsWith('.');
+      // Each Node.js that has built the clone has left a code cache.
+      if (isOurs && name.endsWith('.cache')) return name === CACHE;
       return isOurs ? !COMPILER_FILE.test(name) : LICENCE.test(name) || !UNUSED_FILE.test(name);
     },
   });

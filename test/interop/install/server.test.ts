@@ -34,7 +34,10 @@ describe('the tarball, installed offline in an empty project', () => {
   let demo: InstalledDemo;
 
   beforeAll(async () => {
-    await installInto(project, '--offline', ...(await pack(ROOT, directory)));
+    const otherCache = join(ROOT, 'apps/lockstep/dist/bundle/v0.0.0-linux-x64.cache');
+    writeFileSync(otherCache, '');
+    const tarballs = await pack(ROOT, directory).finally(() => rmSync(otherCache, { force: true }));
+    await installInto(project, '--offline', ...tarballs);
     demo = await InstalledDemo.start(bin);
   }, 1_200_000);
   afterAll(() => demo?.stop());
@@ -129,6 +132,13 @@ describe('the tarball, installed offline in an empty project', () => {
   });
 
   it('names our source files in a stack trace', () => expectSourceInStack(join(bin, 'lockstep')));
+
+  it('has a code cache only for the Node.js that packed it', () => {
+    const files = readdirSync(join(installed, 'dist/node_modules/lockstep/dist/bundle'));
+    expect(files.filter((file) => file.endsWith('.cache'))).toEqual([
+      `${process.version}-${process.platform}-${process.arch}.cache`,
+    ]);
+  });
 
   it('is under 60 MB, with licences and without tests or tools', () => {
     const files = readdirSync(installed, { recursive: true, encoding: 'utf8' });
