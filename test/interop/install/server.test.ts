@@ -1,5 +1,6 @@
 import { spawnSync } from 'node:child_process';
 import {
+  copyFileSync,
   existsSync,
   mkdtempSync,
   readdirSync,
@@ -14,6 +15,7 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { VERSION } from '../../../apps/lockstep/src/version.ts';
 import { AUTH } from '../../../packages/adapter-etcd/src/wire/api.ts';
+import { CACHE } from '../../../scripts/bundle.js';
 import { Cluster } from '../../support/cluster.ts';
 import { Etcd } from '../../support/etcd.ts';
 import { Redis } from '../../support/redis.ts';
@@ -34,8 +36,10 @@ describe('the tarball, installed offline in an empty project', () => {
   let demo: InstalledDemo;
 
   beforeAll(async () => {
-    const otherCache = join(ROOT, 'apps/lockstep/dist/bundle/v0.0.0-linux-x64.cache');
-    writeFileSync(otherCache, '');
+    const bundle = join(ROOT, 'apps/lockstep/dist/bundle');
+    const otherCache = join(bundle, 'v0.0.0-linux-x64.cache');
+    // Not an empty file: a test that runs meanwhile damages the middle of each cache in its copy.
+    copyFileSync(join(bundle, CACHE), otherCache);
     const tarballs = await pack(ROOT, directory).finally(() => rmSync(otherCache, { force: true }));
     await installInto(project, '--offline', ...tarballs);
     demo = await InstalledDemo.start(bin);
@@ -135,9 +139,7 @@ describe('the tarball, installed offline in an empty project', () => {
 
   it('has a code cache only for the Node.js that packed it', () => {
     const files = readdirSync(join(installed, 'dist/node_modules/lockstep/dist/bundle'));
-    expect(files.filter((file) => file.endsWith('.cache'))).toEqual([
-      `${process.version}-${process.platform}-${process.arch}.cache`,
-    ]);
+    expect(files.filter((file) => file.endsWith('.cache'))).toEqual([CACHE]);
   });
 
   it('is under 60 MB, with licences and without tests or tools', () => {
