@@ -156,6 +156,17 @@ def test_holds_become_spans_once_the_program_sets_up_an_sdk(run):
     assert run(LATE_SDK) == ["True", "lockstep.hold"]
 
 
+def test_spans_follow_a_provider_that_a_test_suite_replaces(lockstep_server, name, monkeypatch):
+    for _ in range(2):
+        provider, exporter = TracerProvider(), InMemorySpanExporter()
+        provider.add_span_processor(SimpleSpanProcessor(exporter))
+        monkeypatch.setattr(trace, "_TRACER_PROVIDER", provider)
+        with lockstep.connect(lockstep_server.etcd) as client, client.lock(name):
+            pass
+        names = [span.name for span in exporter.get_finished_spans()]
+        assert names == ["lockstep.wait", "lockstep.hold"]
+
+
 def test_the_log_follows_a_failover_and_a_lock(lockstep_server, name, logged):
     wrong = lockstep_server.addresses["control"]
     with lockstep.connect([wrong, lockstep_server.etcd]) as client:

@@ -4,7 +4,6 @@ They have no secret, no value and no text of the program's exceptions.
 """
 
 import sys
-from functools import cache
 from logging import DEBUG, INFO, WARNING
 from typing import Any
 
@@ -36,7 +35,7 @@ class Report:
     def waiting(self) -> None:
         self._due["wait"] = True
         if hasattr(self._trace, "__all__"):  # Not while another thread is still importing it.
-            self._tracer = tracer_of(self._trace)
+            self._tracer = self._trace.get_tracer("lockstep")
             self._restore_context()
             self._parent = self._context.get_current()
             self._parent_span = self._trace.get_current_span(self._parent)
@@ -118,12 +117,6 @@ class Report:
             if self._trace.get_current_span() is not report._span:
                 return
             self._context.attach(report._parent)
-
-
-@cache
-def tracer_of(trace: Any) -> Any:
-    """The tracer also follows a provider that the program sets later."""
-    return trace.get_tracer("lockstep")
 
 
 def attributes(facts: dict[str, object]) -> dict[str, str]:
