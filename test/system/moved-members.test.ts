@@ -6,8 +6,9 @@ import { promisify } from 'node:util';
 import type { ClusterStatus } from '@lockstep/admin';
 import { expect, it, onTestFinished } from 'vitest';
 import { TestAuthority } from '../support/certificates.ts';
-import { MAIN, Member } from '../support/cluster.ts';
+import { Cluster, MAIN, Member } from '../support/cluster.ts';
 import { freePorts } from '../support/ports.ts';
+import { Relay } from '../support/relay.ts';
 
 const RESOLVER = new URL('../support/cluster-dns.js', import.meta.url);
 const PATIENT = { timeout: 60_000, interval: 100 };
@@ -145,3 +146,19 @@ it.runIf(process.platform === 'linux')(
     }
   },
 );
+
+it('`status` says so if an admin address leads to another member', async () => {
+  // As on three machines with the default address, each member publishes the local one's.
+  const [port] = await freePorts(1);
+  const shared = `127.0.0.1:${port}`;
+  const cluster = await Cluster.start(3, ['--advertise-admin', shared]);
+  onTestFinished(() => cluster.stop());
+  const relay = await Relay.to(cluster.members[0]!.ports.admin, { port });
+  onTestFinished(() => relay.close());
+  const status = () =>
+    promisify(execFile)(process.execPath, [MAIN, 'status', '--admin', shared]).catch((end) => end);
+  await expect.poll(status, PATIENT).toMatchObject({
+    code: 1,
+    stdout: expect.stringMatching(/n2 .*its admin address leads to n1.*\n.*n3 .*leads to n1/),
+  });
+});

@@ -15,15 +15,15 @@ import { releaseOf } from '../../version.ts';
 export async function printStatus(addresses: readonly string[], json: boolean): Promise<void> {
   const { self, members: reported } = await askStatus(addresses);
   const members = reported.map((member) => ({ ...member, version: releaseOf(member) }));
-  const denying = new Set<number>();
+  const causes = new Map<number, string>();
   const rows = await Promise.all(
     members.map(async (member) => {
       if (member.id === self.id) return self;
       if (member.admin === '') return undefined;
       const ip = self.peers.find(({ id }) => id === member.id)?.ip;
       const row = await askMember(member, ip);
-      if (row !== 'denied') return row;
-      denying.add(member.id);
+      if (typeof row !== 'string') return row;
+      causes.set(member.id, row);
       return undefined;
     }),
   );
@@ -55,7 +55,7 @@ export async function printStatus(addresses: readonly string[], json: boolean): 
     const unstarted = member.version === '' ? ', not started' : '';
     const name = `${member.name || `member ${member.id}`}${unstarted}`;
     const role = member.learner ? 'learner' : (row?.role ?? '');
-    const why = denying.has(member.id) ? 'needs the admin token' : 'no answer';
+    const why = causes.get(member.id) ?? 'no answer';
     return row === undefined ? silentRow(name, version, why) : statusRow(row, version, role);
   });
   printTable(head, lines);
@@ -66,24 +66,27 @@ export async function printStatus(addresses: readonly string[], json: boolean): 
 }
 
 /**
+ * Gives the member's own view, or why there is none if that is more than silence.
  * A DNS cache may still have a moved member's old address, so `ip` gets a second try. That needs
  * TLS: outside the members' network, the same IP address may belong to any machine.
  */
 async function askMember(
   { id, admin }: ClusterStatus['members'][number],
   ip: string | undefined,
-): Promise<MemberStatus | 'denied' | undefined> {
+): Promise<MemberStatus | string | undefined> {
+  let cause: string | undefined;
   const hasSecondTry = ip !== undefined && admin.startsWith('https://');
   for (const lookup of hasSecondTry ? [undefined, lookupAs(ip)] : [undefined]) {
     try {
       const { self } = await askOne<ClusterStatus>(admin, '/status', undefined, lookup);
       // Another member may have got the old address, and one certificate may name both.
       if (self.id === id) return self;
+      cause = `its admin address leads to ${self.name}`;
     } catch (error) {
-      if ((error as AdminFailure).kind === 'denied') return 'denied';
+      if ((error as AdminFailure).kind === 'denied') return 'needs the admin token';
     }
   }
-  return undefined;
+  return cause;
 }
 
 /** The cluster's feature level, and the members that must be upgraded before it can rise. */
