@@ -59,10 +59,11 @@ describe('withLocks', () => {
 
   it.each([0, 30])('keeps none after a wait of %i ms, and names the busy one', async (wait) => {
     const client = await member.connect();
-    await client.lock('taken', LONG);
+    const taken = await client.lock('taken', LONG);
     const both = client.withLocks(['spare', 'taken'], { ...LONG, wait }, () => 0);
     await expect(both).rejects.toMatchObject({ code: 'LOCK_BUSY', lock: 'taken' });
     await Promise.all([queued('spare', 0), queued('taken', 1)]);
+    await taken.release();
   });
 
   it('queues again for all after losing one place, and ends after losing one lock', async () => {
