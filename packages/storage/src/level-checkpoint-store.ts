@@ -170,11 +170,22 @@ export class LevelCheckpointStore implements CheckpointStore {
       this.#waiting.push(() => this.getMany(keys, done));
       return;
     }
-    const read = this.#reads.then(() => this.#database.getMany(keys as Uint8Array[]));
+    const read = this.#read(keys);
     this.#reads = read.catch(() => undefined).then(() => undefined);
     settlePromise(read, (error, values) => {
       done(error, error === undefined ? values : []);
     });
+  }
+
+  /** A write may finish while the read waits for its turn, so the snapshot is taken first. */
+  async #read(keys: readonly Uint8Array[]): Promise<(Uint8Array | undefined)[]> {
+    const snapshot = this.#database.snapshot();
+    try {
+      await this.#reads;
+      return await this.#database.getMany(keys as Uint8Array[], { snapshot });
+    } finally {
+      await snapshot.close();
+    }
   }
 
   snapshot(): CheckpointSnapshot {

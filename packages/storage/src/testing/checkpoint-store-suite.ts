@@ -122,15 +122,18 @@ function testRecords({ expect }: TestFramework, test: Test): void {
       store,
       keys.map((key) => put(key, 'aa')),
     );
-    const reading = driver.call<(Uint8Array | undefined)[]>((done) =>
-      store.getMany(
-        keys.map((key) => Buffer.from(key, 'hex')),
-        done,
+    // The later reads may wait for the earlier ones, and the write must not overtake them.
+    const readings = Array.from({ length: 20 }, () =>
+      driver.call<(Uint8Array | undefined)[]>((done) =>
+        store.getMany(
+          keys.map((key) => Buffer.from(key, 'hex')),
+          done,
+        ),
       ),
     );
     const removing = driver.write(store, keys.map(del));
-    const [values] = await Promise.all([reading, removing]);
-    expect(values.every((value) => value !== undefined && hex(value) === 'aa')).toBe(true);
+    const [values] = await Promise.all([Promise.all(readings), removing]);
+    expect(values.flat().every((value) => value !== undefined && hex(value) === 'aa')).toBe(true);
     await driver.close(store);
   });
 
