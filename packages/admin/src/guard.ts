@@ -9,6 +9,7 @@ import {
   isAdministratorSocket,
   isFromForeignPage,
   isLoopbackSocket,
+  isMeant,
   isTrustedSocket,
   isTrustRestricted,
 } from '@lockstep/listener';
@@ -17,7 +18,6 @@ import { credentialOfCertificate, tenantsOf } from '@lockstep/tenants';
 import { type AdminToken, bearerOf } from './admin-token.ts';
 import type { ApiFailure } from './api.ts';
 import { isConsolePath } from './console-files.ts';
-import { isMeant } from './host-name.ts';
 import type { TenantCaller } from './tenants/tenant-scope.ts';
 
 /** Routes outside `/api` that return clients' data. */

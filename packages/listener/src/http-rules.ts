@@ -6,7 +6,7 @@ const ANY = '*';
 
 export const FOREIGN_ORIGIN = 'The Origin of this request is not allowed. Add it to --cors.\n';
 export const UNKNOWN_HOST =
-  'The Host of this request is not allowed. Add it to --host-whitelist, or use TLS.\n';
+  'The Host of this request is not allowed. List all names that clients use in --host-whitelist, or use TLS.\n';
 
 /**
  * Which web pages may send requests, and under which host names. A browser sends a plain POST or

@@ -26,6 +26,7 @@ export { certificateFields, type Element as DerElement, elementsOf } from './der
 export { dismissCrowd, onDismissal } from './dismissals.ts';
 export { pauseFirmly } from './firm-pause.ts';
 export { observeTakenAddresses } from './further-addresses.ts';
+export { isMeant } from './host-name.ts';
 export { FOREIGN_ORIGIN, HttpRules, UNKNOWN_HOST } from './http-rules.ts';
 export { createHttpServer, HTTP_HEADERS_MAX } from './http-server.ts';
 export { closeWhenVanished } from './keep-alive.ts';

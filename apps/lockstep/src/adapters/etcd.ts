@@ -12,6 +12,7 @@ import { followFiles, type SettingsLog } from '../settings/secret-file.ts';
 import { listenAddressesOf } from '../settings/security.ts';
 import type { Settings } from '../settings/settings.ts';
 import { etcdPortOf } from './etcd-address.ts';
+import { allowedHostsOf } from './host-names.ts';
 import { portOf } from './port.ts';
 import { ADAPTER_PORTS, type MemberContext, openWith, type Registration } from './registration.ts';
 
@@ -109,7 +110,7 @@ async function open(
       requestBytesMax: Number(settings['max-request-bytes']),
       timesCalls: settings.metrics === 'extensive',
       corsOrigins: settings.cors.split(','),
-      hosts: settings['host-whitelist'].split(','),
+      hosts: allowedHostsOf(settings),
       txnOperationsMax: Number(settings['max-txn-ops']),
       watchProgressIntervalMs: parseDuration(settings['watch-progress-notify-interval'])!,
     },

@@ -317,9 +317,11 @@ export const OPTIONS = [
   {
     name: 'host-whitelist',
     type: { kind: 'list' },
-    default: '*',
+    default: '',
     scope: 'member',
-    doc: 'Host names that the etcd and Consul ports accept over plain HTTP. * allows all.',
+    doc:
+      'Host names that the etcd and Consul ports accept over plain HTTP. * allows all. ' +
+      'Without it, only a Consul or AdminServer port on loopback refuses unknown names.',
   },
   ...ADVERTISED.map((protocol) => ({
     name: `advertise-${protocol}` as const,

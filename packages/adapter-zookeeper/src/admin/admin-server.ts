@@ -1,4 +1,11 @@
-import { bind, createHttpServer, isFromForeignPage, type Listener } from '@lockstep/listener';
+import {
+  bind,
+  createHttpServer,
+  isFromForeignPage,
+  isMeant,
+  type Listener,
+  UNKNOWN_HOST,
+} from '@lockstep/listener';
 import type { LockstepError, Sliced } from '@lockstep/model';
 import type { ZookeeperServerOptions } from '../local/settings.ts';
 import type { Server } from '../session/server.ts';
@@ -28,6 +35,7 @@ export function startAdminServers(
       done(undefined, servers);
       return;
     }
+    const { host, port, localNames } = address;
     const http = createHttpServer({ requestTimeout: 10_000 }, tls, (request, response) => {
       const [path = '/', query] = (request.url ?? '/').split('?');
       const send = ({ status, type, text }: Page): void => {
@@ -40,11 +48,11 @@ export function startAdminServers(
         else server.slicer.run(text, sendChunks, () => response.destroyed);
       };
       if (request.method === 'GET' && path === METRICS) void metricsPage(server).then(send);
+      else if (localNames !== undefined && !isMeant(request, localNames)) send(FOREIGN_HOST);
       // Some commands reset counters, and a page can send a GET without a preflight.
       else if (path.startsWith(`${PREFIX}/`) && isFromForeignPage(request)) send(FOREIGN_PAGE);
       else send(answer(server, request.method, path, query));
     });
-    const { host, port } = address;
     const endpoint = host.includes(':') ? `[${host}]:${port}` : `${host || '[::]'}:${port}`;
     bind(http, { address: endpoint, flag: 'admin.serverPort' }, (error, listener) => {
       if (listener === undefined) {
@@ -73,6 +81,8 @@ async function metricsPage(server: Server): Promise<Page> {
   const shown = server.gate.requiresLogin ? member?.replace(TENANT_SAMPLES, '') : member;
   return { status: 200, type: PLAIN, text: text + (shown ?? '') };
 }
+
+const FOREIGN_HOST: Page = { status: 421, type: 'text/plain', text: UNKNOWN_HOST };
 
 const FOREIGN_PAGE: Page = {
   status: 403,

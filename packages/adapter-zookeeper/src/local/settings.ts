@@ -14,6 +14,11 @@ export type { HostPort };
 /** `ssl.clientAuth`: a client certificate is required, checked if presented, or ignored. */
 export type ClientAuth = 'need' | 'want' | 'none';
 
+interface AdminAddress extends HostPort {
+  /** If given, commands need a Host that is an IP address, `localhost` or one of these. */
+  readonly localNames?: readonly string[];
+}
+
 /** Options of the ZooKeeper adapter. Times are in milliseconds. */
 export interface ZookeeperServerOptions {
   readonly replica: Replica;
@@ -25,7 +30,7 @@ export interface ZookeeperServerOptions {
   /** Applies when the credentials name a CA. Default: `need`. */
   readonly clientAuth?: ClientAuth;
   /** HTTP addresses for AdminServer's commands and Prometheus. Default: none. */
-  readonly adminAddresses?: readonly HostPort[];
+  readonly adminAddresses?: readonly AdminAddress[];
   /** With these, `adminAddresses` use TLS. */
   readonly adminCredentials?: Credentials | undefined;
   readonly clock: Clock;

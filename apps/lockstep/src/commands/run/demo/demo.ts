@@ -8,7 +8,6 @@ import { LockstepError } from '@lockstep/model';
 import colors from 'picocolors';
 import { describeStall, stallLimitMs } from '../../../client/stall-limit.ts';
 import { EXIT_NOT_A_MEMBER } from '../../../exit-code.ts';
-import { parseList } from '../../../settings/option-value.ts';
 
 /** The first member uses the standard ports. The others add 20000, 30000 and so on. */
 const PORTS = [
@@ -33,12 +32,6 @@ function portsOf(count: number, basePort: number | undefined): readonly Ports[] 
     return { peer, etcd: peer + 1, zookeeper: peer + 2, redis: peer + 3, admin: peer + 4, consul };
   });
 }
-
-/**
- * The demo opens Consul's port without a token, on a machine with a browser. A web page could read
- * its keys by DNS rebinding, but not under these names. The last is the host in Docker Desktop.
- */
-const LOCAL_HOSTS = ['127.0.0.1', 'localhost', '::1', 'host.docker.internal'];
 
 const RESTART_MS = 3000;
 /** Longer than a member's own limit, which a paused member cannot keep. */
@@ -65,7 +58,6 @@ export async function runDemo(
   const allPorts = portsOf(count, basePort);
   const dir = directory ?? mkdtempSync(join(tmpdir(), 'lockstep-demo-'));
   const cluster = allPorts.map((ports, i) => `n${i + 1}=127.0.0.1:${ports.peer}`).join(',');
-  const hosts = [...LOCAL_HOSTS, ...parseList(process.env.LOCKSTEP_HOST_WHITELIST ?? '')].join(',');
   const members = allPorts.map((ports, i): DemoMember => {
     const name = `n${i + 1}`;
     const listeners = Object.entries(ports).flatMap(([protocol, port]) => [
@@ -73,8 +65,7 @@ export async function runDemo(
       `127.0.0.1:${port}`,
     ]);
     const where = ['--name', name, '--data-dir', join(dir, name), '--initial-cluster', cluster];
-    const args = ['serve', ...where, ...listeners, '--host-whitelist', hosts];
-    return { name, args, process: undefined, ready: false };
+    return { name, args: ['serve', ...where, ...listeners], process: undefined, ready: false };
   });
   let stopping = false;
   let announced = false;
