@@ -1,9 +1,14 @@
 import { availableParallelism } from 'node:os';
+import { setFlagsFromString } from 'node:v8';
 import { defineConfig, type TestUserConfig } from 'vitest/config';
 import { failureReporter } from './scripts/nx/failures.js';
 import { fromBuild } from './test/support/from-build.ts';
 import { SpreadingSequencer } from './test/support/sequencer.ts';
 import { filesOf } from './test/support/suites.ts';
+import { WORKER_FLAGS } from './test/support/v8-flags.ts';
+
+// Worker threads take V8's flags from their process.
+for (const flag of WORKER_FLAGS) setFlagsFromString(flag);
 
 const isOneProject = process.argv.filter((word) => word.startsWith('--project')).length === 1;
 /** Long runs measure times, so their projects do not run side by side. */

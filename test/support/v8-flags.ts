@@ -1,0 +1,14 @@
+import { isLong } from './rounds.ts';
+
+/**
+ * For Vitest's worker threads on Node.js 26. Most test code runs too briefly for V8's top tier to
+ * repay its own work. Members in processes of their own, and long runs, keep their defaults.
+ */
+export const WORKER_FLAGS: readonly string[] =
+  process.versions.v8.startsWith('14.') && !isLong
+    ? [
+        '--invocation-count-for-turbofan=60000',
+        '--min-semi-space-size=32',
+        '--max-semi-space-size=32',
+      ]
+    : [];
