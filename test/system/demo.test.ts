@@ -39,8 +39,8 @@ it("the demo serves Consul's keys only under this machine's names", async () => 
   }
 });
 
-it('the demo accepts the names in LOCKSTEP_HOST_WHITELIST', async () => {
-  const readAs = await startDemo({ LOCKSTEP_HOST_WHITELIST: '127.0.0.1,consul.test' });
+it('the demo accepts the names in LOCKSTEP_HOST_WHITELIST too', async () => {
+  const readAs = await startDemo({ LOCKSTEP_HOST_WHITELIST: 'consul.test' });
   expect(await readAs('consul.test')).toBe('200 hello');
   expect(await readAs('rebound.test')).toMatch(/^421 /);
 });

@@ -1,12 +1,13 @@
 import type { IncomingMessage } from 'node:http';
 import { isIP } from 'node:net';
 import type { TLSSocket } from 'node:tls';
+import { isMeant } from './host-name.ts';
 
 const ANY = '*';
 
 export const FOREIGN_ORIGIN = 'The Origin of this request is not allowed. Add it to --cors.\n';
 export const UNKNOWN_HOST =
-  'The Host of this request is not allowed. List all names that clients use in --host-whitelist, or use TLS.\n';
+  'The Host of this request is not allowed. Add it to --host-whitelist, or use TLS.\n';
 
 /**
  * Which web pages may send requests, and under which host names. A browser sends a plain POST or
@@ -14,14 +15,14 @@ export const UNKNOWN_HOST =
  */
 export class HttpRules {
   readonly #origins: ReadonlySet<string>;
-  readonly #hosts: ReadonlySet<string>;
+  readonly #hosts: readonly string[];
 
   constructor({
     corsOrigins,
     hosts,
   }: Readonly<Record<'corsOrigins' | 'hosts', readonly string[]>>) {
     this.#origins = new Set(corsOrigins.map(canonicalOrigin).filter((origin) => origin !== ''));
-    this.#hosts = new Set(hosts.map((host) => host.trim().toLowerCase()));
+    this.#hosts = hosts.map((host) => host.trim().toLowerCase());
   }
 
   /** Browsers send an Origin with every POST and WebSocket; most other clients send none. */
@@ -36,9 +37,8 @@ export class HttpRules {
     return origin !== undefined && this.#origins.has(canonicalOrigin(origin)) ? origin : undefined;
   }
 
-  /** Over TLS the certificate already rules out DNS rebinding. */
   knowsHost(request: IncomingMessage): boolean {
-    return this.#hosts.has(ANY) || isEncrypted(request) || this.#hosts.has(hostName(request));
+    return this.#hosts.includes(ANY) || isMeant(request, this.#hosts);
   }
 
   /**
@@ -51,7 +51,7 @@ export class HttpRules {
     if (canonicalOrigin(origin) !== canonicalOrigin(own)) return false;
     const name = hostName(request);
     if (isEncrypted(request) || name === 'localhost' || isIP(name) !== 0) return true;
-    return name !== ANY && this.#hosts.has(name);
+    return name !== ANY && this.#hosts.includes(name);
   }
 }
 

@@ -6,7 +6,7 @@ import type { Replica } from '@lockstep/replica';
 import type { StateView } from '@lockstep/state-machine';
 import { followTokenFile } from '../settings/admin-token.ts';
 import { listenAddressesOf } from '../settings/security.ts';
-import { allowedHostsOf, consulLocalNamesOf } from './host-names.ts';
+import { consulHostsOf } from './host-names.ts';
 import { httpPortOf } from './port.ts';
 import { ADAPTER_PORTS, openWith, type Registration } from './registration.ts';
 
@@ -41,8 +41,7 @@ export const consul: Registration = {
           logRefusal: (line: string) => refusals.add(line),
           datacenter: settings['consul-datacenter'],
           corsOrigins: settings.cors.split(','),
-          hosts: allowedHostsOf(settings),
-          localNames: consulLocalNamesOf(settings),
+          hosts: await consulHostsOf(settings),
         });
       },
     };

@@ -18,7 +18,7 @@ import { isTlsOnly, secureAddress } from '../settings/security.ts';
 import type { Settings } from '../settings/settings.ts';
 import { WITHOUT_ZOO_CFG } from '../settings/zoo-kerberos.ts';
 import { zookeeperWordsOf } from '../settings/zookeeper-words.ts';
-import { withLocalNames } from './host-names.ts';
+import { withHosts } from './host-names.ts';
 import { Kerberos } from './kerberos/kerberos.ts';
 import { type Port, plainAddress, publishedPortOf, tlsPortOf } from './port.ts';
 import type { PreparedAdapter, StartContext } from './registration.ts';
@@ -126,7 +126,7 @@ function prepare(start: StartContext): PreparedAdapter {
         startGate,
         address,
         secure,
-        adminAddresses: withLocalNames(zoo?.server.adminAddresses ?? [], settings),
+        adminAddresses: await withHosts(zoo?.server.adminAddresses ?? [], settings),
         adminCredentials: isTlsOnly(settings) ? security.clients : undefined,
         clientAuth: settings['zookeeper-client-auth'] as ClientAuth,
         electionTimeoutMs: parseDuration(settings['election-timeout']) ?? 1000,

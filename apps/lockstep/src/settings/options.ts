@@ -320,8 +320,8 @@ export const OPTIONS = [
     default: '',
     scope: 'member',
     doc:
-      'Host names that the etcd and Consul ports accept over plain HTTP. * allows all. ' +
-      'Without it, only a Consul or AdminServer port on loopback refuses unknown names.',
+      'Host names that the etcd and Consul ports accept over plain HTTP, besides IP addresses ' +
+      'and localhost. * allows all. That is the default, except for Consul on loopback.',
   },
   ...ADVERTISED.map((protocol) => ({
     name: `advertise-${protocol}` as const,

@@ -1,16 +1,14 @@
 import { createHash, timingSafeEqual } from 'node:crypto';
 import type { IncomingMessage } from 'node:http';
-import { FOREIGN_ORIGIN, HttpRules, isMeant, type Secrets, UNKNOWN_HOST } from '@lockstep/listener';
+import { FOREIGN_ORIGIN, HttpRules, type Secrets, UNKNOWN_HOST } from '@lockstep/listener';
 import { type Query, type Reply, TOKEN_HEADER, textReply } from '../wire/call.ts';
 
 export interface AccessOptions {
   /** Grants access to all keys and sessions. Without it, only tenants' secrets are checked. */
   readonly token?: string | Secrets | undefined;
   readonly corsOrigins?: readonly string[];
-  /** Host names accepted over plain HTTP. Default: all. */
+  /** Host names accepted over plain HTTP, besides IP addresses and `localhost`. Default: all. */
   readonly hosts?: readonly string[];
-  /** If given, a name must also be an IP address, `localhost` or one of these. */
-  readonly localNames?: readonly string[] | undefined;
 }
 
 /** Digests have a fixed length, so comparing them does not reveal the length of the token. */
@@ -23,14 +21,12 @@ const NO_HEADERS: readonly string[] = [];
 /** The port's own token and its rules for web pages. No request affects the whole cluster. */
 export class Access {
   readonly #rules: HttpRules;
-  readonly #localNames: readonly string[] | undefined;
   readonly #tokens: Secrets | undefined;
   #hashed: readonly string[] = [];
   #digests: readonly Buffer[] = [];
 
-  constructor({ token, corsOrigins = [], hosts = ['*'], localNames }: AccessOptions) {
+  constructor({ token, corsOrigins = [], hosts = ['*'] }: AccessOptions) {
     this.#rules = new HttpRules({ corsOrigins, hosts });
-    this.#localNames = localNames;
     this.#tokens = typeof token === 'string' ? { value: [token], latest: [token] } : token;
   }
 
@@ -41,8 +37,7 @@ export class Access {
   /** Refuses requests from foreign web pages, and under unknown host names. */
   refusal(request: IncomingMessage): Reply | undefined {
     if (!this.#rules.allowsOrigin(request)) return textReply(403, FOREIGN_ORIGIN);
-    const isLocal = this.#localNames === undefined || isMeant(request, this.#localNames);
-    return isLocal && this.#rules.knowsHost(request) ? undefined : textReply(421, UNKNOWN_HOST);
+    return this.#rules.knowsHost(request) ? undefined : textReply(421, UNKNOWN_HOST);
   }
 
   isPortToken(token: string): boolean {

@@ -1,8 +1,8 @@
 import {
   bind,
   createHttpServer,
+  HttpRules,
   isFromForeignPage,
-  isMeant,
   type Listener,
   UNKNOWN_HOST,
 } from '@lockstep/listener';
@@ -35,7 +35,8 @@ export function startAdminServers(
       done(undefined, servers);
       return;
     }
-    const { host, port, localNames } = address;
+    const { host, port, hosts = ['*'] } = address;
+    const rules = new HttpRules({ corsOrigins: [], hosts });
     const http = createHttpServer({ requestTimeout: 10_000 }, tls, (request, response) => {
       const [path = '/', query] = (request.url ?? '/').split('?');
       const send = ({ status, type, text }: Page): void => {
@@ -48,7 +49,7 @@ export function startAdminServers(
         else server.slicer.run(text, sendChunks, () => response.destroyed);
       };
       if (request.method === 'GET' && path === METRICS) void metricsPage(server).then(send);
-      else if (localNames !== undefined && !isMeant(request, localNames)) send(FOREIGN_HOST);
+      else if (!rules.knowsHost(request)) send(FOREIGN_HOST);
       // Some commands reset counters, and a page can send a GET without a preflight.
       else if (path.startsWith(`${PREFIX}/`) && isFromForeignPage(request)) send(FOREIGN_PAGE);
       else send(answer(server, request.method, path, query));

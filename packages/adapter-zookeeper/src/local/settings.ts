@@ -15,8 +15,8 @@ export type { HostPort };
 export type ClientAuth = 'need' | 'want' | 'none';
 
 interface AdminAddress extends HostPort {
-  /** If given, commands need a Host that is an IP address, `localhost` or one of these. */
-  readonly localNames?: readonly string[];
+  /** Host names that commands accept, besides IP addresses and `localhost`. Default: all. */
+  readonly hosts?: readonly string[] | undefined;
 }
 
 /** Options of the ZooKeeper adapter. Times are in milliseconds. */
