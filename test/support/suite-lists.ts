@@ -4,7 +4,7 @@ const inTest = (...names: string[]): string[] => names.map((name) => `test/${nam
 
 /** They cost much and rarely break, so `.ci/long costly` runs them instead of `.ci/run`. */
 export const COSTLY: readonly string[] = [
-  ...['defects', 'determinism', 'scenarios', 'seeds', 'shrink', 'slow-links'].map(
+  ...['defects', 'determinism', 'scenarios', 'seeds', 'sharing', 'shrink', 'slow-links'].map(
     (name) => `tools/simulator/test/${name}.test.ts`,
   ),
   ...['config-check', 'crash/commands', 'restore-refusals'].map(
@@ -57,6 +57,8 @@ export const COSTLY: readonly string[] = [
     'system/access-rules/upgrade',
     'system/backup-checks',
     'system/bad-peers',
+    'system/below-floor',
+    'system/both-locks',
     'system/bridge-operator',
     'system/bundle',
     'system/changed-flags',
@@ -65,16 +67,19 @@ export const COSTLY: readonly string[] = [
     'system/default-ports',
     'system/deploy',
     'system/empty-majority',
+    'system/etcd-snapshot-contents',
     'system/failed-apply',
     'system/fourth-adapter',
     'system/lock-command',
     'system/membership',
     'system/monitoring',
+    'system/moved-members',
     'system/odd-requests/odd-requests',
     'system/older-copy',
     'system/open-files',
     'system/peer-certificates',
     'system/recover',
+    'system/redis-sentinel',
     'system/replaced-directory',
     'system/restored-clients',
     'system/running-out',
@@ -83,6 +88,7 @@ export const COSTLY: readonly string[] = [
     'system/stored-releases/stored-releases',
     'system/tenant-commands',
     'system/tenant-shares/shares',
+    'system/work-operators',
   ),
 ];
 
@@ -214,7 +220,7 @@ export const ON_OLDEST_NODE: readonly string[] = [
   // V8's flags. A member moves to a larger heap in a worker thread on Node.js 20, later by `execve`.
   'apps/lockstep/test/compile-early.test.ts',
   ...inTest('system/four-protocols', 'system/piped-settings', 'system/shutdown', 'system/signals'),
-  ...inTest('system/bundle', 'system/node-20'),
+  ...inTest('system/node-20'),
 ];
 
 /** Their clients have time limits under heavy load, so `.ci/long busy-clients` runs them one at a time. */
