@@ -1,6 +1,6 @@
-// A port on loopback is meant for this machine's programs. But a web page in its browser can reach it
-// by DNS rebinding, under the page's own name. Ports on other addresses accept any name by default,
-// because load balancers and containers use names that a member cannot know.
+// A port on loopback is meant for this machine's programs. But a web page in its browser can reach
+// it by DNS rebinding, under the page's own name. Ports on other addresses accept any name by
+// default, because load balancers and containers use names that a member cannot know.
 import { lookup } from 'node:dns/promises';
 import type { ZookeeperServerOptions } from '@lockstep/adapter-zookeeper';
 import {
