@@ -64,7 +64,8 @@ describe.runIf(testsWithFile(CONSUL))('the script of Consul requests', () => {
   beforeAll(async () => {
     servers = await Promise.all([
       RealConsul.start(),
-      ConsulCluster.start(1),
+      // The name of the targets in absolute form
+      ConsulCluster.start(1, undefined, ['--host-whitelist', 'consul.test']),
       RealConsul.start({ token: TOKEN }),
       ConsulCluster.start(1, TOKEN),
     ]);
