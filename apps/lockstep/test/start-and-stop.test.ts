@@ -1,6 +1,7 @@
 import { StartGate } from '@lockstep/listener';
 import { Clients, type CommandWaiter, type ReadIndexWaiter, type Replica } from '@lockstep/replica';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
+import { fakeOwnTimers } from '../../../test/support/own-timers.ts';
 import { awaitClients, type Work, workOf } from '../src/member/drain.ts';
 import { nodeClock } from '../src/member/node-ports.ts';
 import { type Server, shutDown } from '../src/member/shutdown.ts';
@@ -58,16 +59,14 @@ describe('a member that stops, with a connection that stays open,', () => {
     ['waits longer for a slow commit', { isCommitting: before(2000) }, 2000],
     ['gives up on a commit at last', { isCommitting: () => true }, 3000],
   ])('%s', async (_, work, waitMs) => {
-    vi.useFakeTimers({ now: 0 });
-    onTestFinished(() => void vi.useRealTimers());
+    fakeOwnTimers({ now: 0 });
     const ended = awaitClients(never, { ...IDLE, ...work }).then(() => Date.now());
     await vi.advanceTimersByTimeAsync(10_000);
     expect([await ended, vi.getTimerCount()]).toEqual([waitMs, 0]);
   });
 
   it('waits for a command that has to rest behind a long one', async () => {
-    vi.useFakeTimers({ now: 0 });
-    onTestFinished(() => void vi.useRealTimers());
+    fakeOwnTimers({ now: 0 });
     const longMs = 500;
     let applied = 0;
     const submit = (_: Uint8Array, waiter: CommandWaiter): number => {

@@ -6,6 +6,7 @@ import { MemoryBudget } from '@lockstep/listener';
 import { InvariantError } from '@lockstep/model';
 import fc from 'fast-check';
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
+import { fakeOwnTimers } from '../../../test/support/own-timers.ts';
 import { rounds } from '../../../test/support/rounds.ts';
 import { Http2Connection } from '../src/http2/connection.ts';
 import { headerBlock } from '../src/http2/header-block.ts';
@@ -368,9 +369,8 @@ describe('against clients that mean harm', () => {
     expect(socket.timeout).toBe(0);
   });
 
-  it('pings after two hours of silence, and waits 20 seconds', async ({ onTestFinished }) => {
-    vi.useFakeTimers({ toFake: ['setInterval', 'clearInterval'] });
-    onTestFinished(() => void vi.useRealTimers());
+  it('pings after two hours of silence, and waits 20 seconds', async () => {
+    fakeOwnTimers({ toFake: ['setInterval', 'clearInterval'] });
     const socket = open();
     const after = async (minutes: number): Promise<number[]> => {
       vi.advanceTimersByTime(minutes * 60_000);
