@@ -1,9 +1,9 @@
-import { execFile } from 'node:child_process';
+import { spawn } from 'node:child_process';
 import { existsSync, mkdtempSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
+import { text as readText } from 'node:stream/consumers';
 import { fileURLToPath } from 'node:url';
-import { promisify } from 'node:util';
-import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { Cluster } from '../support/cluster.ts';
 import { freePort } from '../support/ports.ts';
 import { isLong } from '../support/rounds.ts';
@@ -60,8 +60,16 @@ describe.runIf(isLong && (existsSync(SUITE) || process.env.CI !== undefined))(
         // Its own server listens 32 below this; left alone, on a port that other tests claim.
         const own = ['--baseport', String((await freePort()) + 32)];
         const args = [...words, ...server, ...own, ...how, '--skipfile', SKIPPED];
-        const run = promisify(execFile)('tclsh', args, { cwd: SUITE, maxBuffer: 1 << 26 });
-        const { stdout } = await run.catch((failure: { stdout: string }) => failure);
+        const run = spawn('tclsh', args, {
+          cwd: SUITE,
+          detached: true,
+          stdio: ['ignore', 'pipe', 'inherit'],
+        });
+        // After a time-out, its clients would go on, and flush the next unit's keys.
+        onTestFinished(() => {
+          if (!run.stdout.readableEnded) process.kill(-run.pid!, 'SIGKILL');
+        });
+        const stdout = await readText(run.stdout);
         // biome-ignore lint/suspicious/noControlCharactersInRegex: colours of a terminal
         const text = stdout.replace(/\x1b\[[\d;]*m/g, '');
         const count = text.match(/^\[ok\]: /gm)?.length ?? 0;
