@@ -1,14 +1,10 @@
 import { availableParallelism } from 'node:os';
-import { setFlagsFromString } from 'node:v8';
 import { defineConfig, type TestUserConfig } from 'vitest/config';
 import { failureReporter } from './scripts/nx/failures.js';
 import { fromBuild } from './test/support/from-build.ts';
 import { SpreadingSequencer } from './test/support/sequencer.ts';
 import { filesOf } from './test/support/suites.ts';
 import { WORKER_FLAGS } from './test/support/v8-flags.ts';
-
-// Worker threads take V8's flags from their process.
-for (const flag of WORKER_FLAGS) setFlagsFromString(flag);
 
 const isOneProject = process.argv.filter((word) => word.startsWith('--project')).length === 1;
 /** Long runs measure times, so their projects do not run side by side. */
@@ -38,7 +34,10 @@ function onBuild(test: TestUserConfig) {
 
 /** Tests that compute: every core is used, and each worker loads the packages once for all files. */
 const computing: TestUserConfig = {
-  pool: 'threads',
+  // Not threads: while one starts a program, the child holds every thread's sockets for a moment.
+  // A port that another thread has just closed would then be in use.
+  pool: 'forks',
+  execArgv: [...WORKER_FLAGS],
   maxWorkers: availableParallelism(),
   isolate: false,
   setupFiles: ['test/support/costly-invariants.ts'],

@@ -1,7 +1,7 @@
 import { isLong } from './rounds.ts';
 
 /**
- * For Vitest's worker threads on Node.js 26. Most test code runs too briefly for V8's top tier to
+ * For unit and simulation tests on Node.js 26. Most test code runs too briefly for V8's top tier to
  * repay its own work. Members in processes of their own, and long runs, keep their defaults.
  */
 export const WORKER_FLAGS: readonly string[] =
