@@ -47,7 +47,9 @@ it(`a write wakes only those of ${QUERIES} blocking queries that it concerns`, a
   const statuses = new Map<number, string>();
   for (let id = 0; id < QUERIES; id++) {
     const socket = connect(Number(ours.address.split(':')[1]), '127.0.0.1');
-    socket.write(`GET /v1/kv/${readOf(id)}index=${index}&wait=10m HTTP/1.1\r\nHost: x\r\n\r\n`);
+    socket.write(
+      `GET /v1/kv/${readOf(id)}index=${index}&wait=10m HTTP/1.1\r\nHost: localhost\r\n\r\n`,
+    );
     socket.once('data', (bytes) => statuses.set(id, bytes.toString('latin1', 9, 12)));
     sockets.push(socket);
     if (sockets.length % OPENED_AT_ONCE === 0) await untilOpen(sockets.length);
