@@ -51,7 +51,7 @@ async function stage() {
     ].map((one) => `--${one}`);
     const line = ['java', ...JVM_FLAGS, ...classPath, 'example.ConfigClient', ...settings];
     const spring = new Command(line, { env: clientEnvironment() });
-    await spring.prints('Started ConfigClient');
+    await spring.prints('The program is ready');
     return spring;
   }
   return { ours, port, start };
@@ -72,7 +72,7 @@ it.runIf(isLong && testsWithFile(JARS))(
     const tookMs: number[] = [];
     for (const value of ['1', '2', '3', '4', '5']) {
       const writtenAt = performance.now();
-      await put(value);
+      expect((await put(value)).status).toBe(200);
       const isSeen = async () => (await get('greeting')) === value;
       await until(isSeen, PATIENCE_MS, () => spring.output);
       tookMs.push(Math.round(performance.now() - writtenAt));

@@ -32,5 +32,7 @@ public class ConfigClient {
 
   public static void main(String[] args) {
     SpringApplication.run(ConfigClient.class, args);
+    // Until here Spring drops changes, even after it has logged its start.
+    System.out.println("The program is ready");
   }
 }
