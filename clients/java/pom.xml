@@ -2,7 +2,7 @@
   <modelVersion>4.0.0</modelVersion>
   <groupId>lockstep</groupId>
   <artifactId>lockstep-client</artifactId>
-  <version>0.10.0</version>
+  <version>0.11.0</version>
   <description>Lockstep's fenced locks, leader election and configuration</description>
   <licenses>
     <license>

@@ -8,11 +8,7 @@ import { ROOT } from './tarballs.ts';
  * The last release's programs that must be changed: the file, a piece of the program, and words of
  * its step in docs/operations/upgrade.md. A release empties this list.
  */
-export const UPGRADE_STEPS = [
-  ['docs/reference/fencing.md', 'fenceRequests({ store, signer })', 'needs the option `resource`'],
-  ['packages/node/README.md', 'openNode({', 'call `node.bootstrap()`'],
-  ['clients/java/README.md', 'TlsChannelCredentials', 'Replace `TlsChannelCredentials`'],
-] as const;
+export const UPGRADE_STEPS: readonly (readonly [string, string, string])[] = [];
 
 /** A page or an example, from the tree in LOCKSTEP_MANUAL if it is there and needs no step. */
 export function manualPath(path: string): string {

@@ -25,6 +25,7 @@ export const RELEASES: readonly Release[] = [
   { version: '0.8.0', commit: '358100e4', featureLevel: 8 },
   { version: '0.9.0', commit: '4beb67e9', featureLevel: 9 },
   { version: '0.10.0', commit: 'f32f1dac', featureLevel: 10 },
+  { version: '0.11.0', commit: '46089226', featureLevel: 11 },
 ];
 
 const LATEST = RELEASES.at(-1)!;

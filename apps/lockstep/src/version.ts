@@ -23,4 +23,4 @@ export function versionAfter(release: string, changes: readonly string[]): strin
 
 /** The release that a member runs. The previous release adds `-dev` to its own number. */
 export const releaseOf = ({ version }: { version: string }): string =>
-  version === '0.10.0-dev' ? '0.10.0' : version;
+  version === '0.11.0-dev' ? '0.11.0' : version;

@@ -12,8 +12,8 @@ it.each([
 });
 
 it.each([
-  ['0.10.0-dev', '0.10.0'],
-  ['0.11.0-dev', '0.11.0-dev'],
+  ['0.11.0-dev', '0.11.0'],
+  ['0.12.0-dev', '0.12.0-dev'],
 ])('a member that reports %s runs %s', (version, release) => {
   expect(releaseOf({ version })).toBe(release);
 });
