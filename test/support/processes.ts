@@ -20,10 +20,13 @@ export function spawnTied(
 /** What only tests read: a member would warn that they are no options. */
 const OF_TESTS = /^LOCKSTEP_(?!ETCD_GRPC$)/;
 
-/** This environment as a member finds it where nobody tests. LOCKSTEP_ETCD_GRPC passes, so that any
- * test can run over either gRPC server. */
+/**
+ * The environment of a test's member. LOCKSTEP_ETCD_GRPC passes, so that any test can run over either
+ * gRPC server. Small revisions are asked for by variable, because older releases refuse the flag.
+ */
 export function memberEnvironment(): NodeJS.ProcessEnv {
-  return Object.fromEntries(Object.entries(process.env).filter(([name]) => !OF_TESTS.test(name)));
+  const inherited = Object.entries(process.env).filter(([name]) => !OF_TESTS.test(name));
+  return { ...Object.fromEntries(inherited), LOCKSTEP_COUNT_FROM_ONE: 'true' };
 }
 
 /** The environment of a third-party program. The user's own Consul settings and proxies stay out of it. */

@@ -1,4 +1,4 @@
-// Members that restart without their volumes. They listen on loopback, and advertise another address.
+// Members that restart without their volumes.
 import { spawnSync } from 'node:child_process';
 import { renameSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
@@ -7,10 +7,10 @@ import { Cluster, MAIN, type Member } from '../support/cluster.ts';
 import { memberEnvironment } from '../support/processes.ts';
 import { until } from '../support/until.ts';
 
-const ON_NETWORK = ['--advertise-zookeeper', 'lockstep.invalid:2181'];
+const DEFAULTS = { LOCKSTEP_COUNT_FROM_ONE: undefined };
 
-async function start(count: number, flags: string[]) {
-  const cluster = await Cluster.start(count, flags);
+async function start(count: number, flags: string[] = []) {
+  const cluster = await Cluster.start(count, flags, { env: () => DEFAULTS });
   onTestFinished(() => cluster.stop());
   const pathOf = ({ name }: Member) => join(cluster.directory, name);
   const stopAll = () => Promise.all(cluster.members.map((member) => member.stop('SIGTERM')));
@@ -66,14 +66,14 @@ function doctor(...members: Member[]) {
   return JSON.parse(stdout).findings;
 }
 
-it('a cluster that is all on loopback counts from 1', async () => {
-  const [member] = (await start(1, [])).cluster.members;
+it('a cluster with --count-from-one starts at revision 1', async () => {
+  const [member] = (await start(1, ['--count-from-one'])).cluster.members;
   expect(await nextToken(member)).toBe(2);
   expect(await firstWatched(member)).toBe(2);
 });
 
 it('the only member repeats no token after it has lost its disk', async () => {
-  const { cluster, unmount } = await start(1, ON_NETWORK);
+  const { cluster, unmount } = await start(1);
   const [member] = cluster.members;
   const held = await nextToken(member);
   expect(await firstWatched(member)).toBe(held);
@@ -86,7 +86,7 @@ it.each([
   ['stayed down', 2],
   ['also ran without its volume', 3],
 ])('a majority starts empty, and the member with the data %s', async (_, emptied) => {
-  const { cluster, stopAll, unmount, mount } = await start(3, ON_NETWORK);
+  const { cluster, stopAll, unmount, mount } = await start(3);
   const [n1, n2, n3] = cluster.members;
   const held = await nextToken(n1);
   await stopAll();

@@ -39,7 +39,9 @@ describe('an existing data directory', () => {
     const first = await open();
     expect(first.warnings).toEqual([]);
     const moved = await open({ 'listen-peer': '127.0.0.1:9999', 'initial-cluster-token': 'other' });
-    expect(moved.initial).toEqual(first.initial);
+    expect({ ...moved.initial, floor: moved.directory.identity.restoredFloor }).toEqual(
+      first.initial,
+    );
     expect(moved.incarnation).toBe(first.incarnation + 1);
     expect(moved.warnings).toEqual([
       '--listen-peer is 127.0.0.1:9999, but the cluster knows this member at 127.0.0.1:2380',

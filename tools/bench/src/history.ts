@@ -47,6 +47,7 @@ async function start(data: string): Promise<void> {
       `--data-dir=${data}`,
       '--name=n1',
       '--log-level=error',
+      '--count-from-one',
       '--listen-etcd=none',
       '--listen-zookeeper=none',
     ],

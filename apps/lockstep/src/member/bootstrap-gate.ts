@@ -5,11 +5,9 @@ import { setTimeout } from 'node:timers/promises';
 import { ApiError, type ApiRoute } from '@lockstep/admin';
 import type { Point } from '@lockstep/backup';
 import type { LockstepError, Revision } from '@lockstep/model';
-import { addressesOf, isLoopback, isSocket } from '../settings/option-value.ts';
 import { BUMP_MAX } from '../settings/options.ts';
 import type { Settings } from '../settings/settings.ts';
 import { hasPermit } from './bootstrap-permit.ts';
-import { initialClusterOf } from './initial-cluster.ts';
 import { nodeClock } from './node-ports.ts';
 import { clockFloor, plannedFloor } from './revision-floor.ts';
 
@@ -115,7 +113,7 @@ export class BootstrapGate {
     if (objection !== undefined) return objection;
     const isManual = this.#settings['manual-bootstrap'] === 'true';
     if (isManual && !hasPermit(this.#settings['data-dir'])) return 'manual-bootstrap is set';
-    if (!isManual && isAllOnLoopback(this.#settings)) return undefined;
+    if (!isManual && this.#settings['count-from-one'] === 'true') return undefined;
     const { revision, basis } = clockFloor();
     if (basis === 'wrong-clock') return 'its clock is wrong';
     this.floor ??= revision;
@@ -137,15 +135,6 @@ export class BootstrapGate {
     );
     return this.#archived;
   }
-}
-
-/** Such a cluster counts from 1, as test suites and tutorials expect. */
-export function isAllOnLoopback(settings: Settings): boolean {
-  const own = Object.entries(settings)
-    .filter(([name]) => /^(listen|advertise)-/.test(name))
-    .flatMap(([, value]) => addressesOf(value));
-  const peers = initialClusterOf(settings).members.map(({ dialAddress }) => dialAddress);
-  return [...own, ...peers].every((address) => isLoopback(address) || isSocket(address));
 }
 
 const floorAbove = (highest: Point | undefined, bump: number): Revision =>

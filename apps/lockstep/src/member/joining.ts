@@ -2,7 +2,7 @@ import type { Credentials } from '@lockstep/listener';
 import { LockstepError, type MemberId, type Revision } from '@lockstep/model';
 import { formatAddress, parseCluster } from '../settings/option-value.ts';
 import type { Settings } from '../settings/settings.ts';
-import { type BootstrapGate, isAllOnLoopback } from './bootstrap-gate.ts';
+import type { BootstrapGate } from './bootstrap-gate.ts';
 import {
   hex64,
   type InitialCluster,
@@ -83,7 +83,7 @@ const formingText = ({ name, 'data-dir': path }: Settings): string =>
 
 /** Any initial member may become the first leader, which commits the floor. */
 const floorBeside = (peer: ClusterDescription, settings: Settings): Revision | undefined =>
-  peer.floor ?? (isAllOnLoopback(settings) ? undefined : clockFloor().revision);
+  peer.floor ?? (settings['count-from-one'] === 'true' ? undefined : clockFloor().revision);
 
 const refusedText = ({ name }: InitialMember, refusal: string): string =>
   `The cluster does not take ${name} for a member. Once it is added, ${refusal}.`;

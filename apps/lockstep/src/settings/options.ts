@@ -161,6 +161,10 @@ export const OPTIONS = [
     'manual-bootstrap',
     'With an empty data directory, wait for `lockstep bootstrap` instead of forming a cluster.',
   ),
+  flag(
+    'count-from-one',
+    'For tests: a new cluster starts at revision 1, so tokens repeat after its data is lost.',
+  ),
   flag('initial-auth', 'Run `lockstep auth enable`, unless it was ever enabled or disabled.'),
   {
     name: 'initial-cluster-token',

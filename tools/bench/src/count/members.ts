@@ -69,6 +69,8 @@ async function serve(): Promise<void> {
   report[0] = Report.serving;
 }
 
+// Both builds of a comparison need the same revisions, and older ones refuse the flag.
+process.env.LOCKSTEP_COUNT_FROM_ONE = 'true';
 process.setMaxListeners(0);
 setImmediate(step);
 void serve();

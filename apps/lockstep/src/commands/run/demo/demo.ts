@@ -65,7 +65,8 @@ export async function runDemo(
       `127.0.0.1:${port}`,
     ]);
     const where = ['--name', name, '--data-dir', join(dir, name), '--initial-cluster', cluster];
-    return { name, args: ['serve', ...where, ...listeners], process: undefined, ready: false };
+    const args = ['serve', ...where, ...listeners, '--count-from-one'];
+    return { name, args, process: undefined, ready: false };
   });
   let stopping = false;
   let announced = false;

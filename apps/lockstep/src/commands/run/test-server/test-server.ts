@@ -32,6 +32,8 @@ export async function runTestServer(): Promise<void> {
   const flags: Record<string, string> = {
     'data-dir': join(directory, 'data'),
     'log-level': 'error',
+    // Otherwise the member would wait if the tests have set the clock back.
+    'count-from-one': 'true',
     'listen-peer': ANY_PORT,
     'listen-admin': ANY_PORT,
   };
