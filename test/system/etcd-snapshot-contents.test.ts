@@ -5,13 +5,15 @@ import { writeFileSync } from 'node:fs';
 import { request } from 'node:http';
 import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
-import { expect, it, onTestFinished } from 'vitest';
+import { describe, expect, it, onTestFinished } from 'vitest';
 import { Cluster, MAIN, type Member } from '../support/cluster.ts';
 import { temporaryDirectory } from '../support/directories.ts';
 import { freePort } from '../support/ports.ts';
 import { Redis } from '../support/redis.ts';
 import { restoring } from '../support/restore.ts';
 import { body, Op, ZooKeeper } from '../support/zookeeper.ts';
+import { redisCall, SERVED } from './access-rules/clients.ts';
+import { HOSTS, hasMachines, startMachine } from './access-rules/machine.ts';
 
 const VALUES = ['in-etcd', 'in-redis', 'in-zookeeper', 'in-consul'];
 const LACKS = 'lacks the data of zookeeper, redis, consul';
@@ -49,11 +51,13 @@ async function fill({ member, redis, zookeeper, consul }) {
   await fetch(consul, { method: 'PUT', body: 'in-consul' });
 }
 
+function fileIn(answer: string): Buffer {
+  const lines = answer.trim().split('\n');
+  return Buffer.concat(lines.map((one) => Buffer.from(JSON.parse(one).result.blob, 'base64')));
+}
+
 async function save(member: Member | string, headers = {}) {
-  const lines = (await post(member, 'maintenance/snapshot', {}, headers)).trim().split('\n');
-  const bytes = Buffer.concat(
-    lines.map((one) => Buffer.from(JSON.parse(one).result.blob, 'base64')),
-  );
+  const bytes = fileIn(await post(member, 'maintenance/snapshot', {}, headers));
   const directory = temporaryDirectory(onTestFinished, 'lockstep-snapshot-');
   const file = join(directory, 'nightly.db');
   writeFileSync(file, bytes);
@@ -77,7 +81,7 @@ it('restores the data of all protocols', async () => {
   expect(await (await fetch(`${consul}?raw`)).text()).toBe('in-consul');
 });
 
-it("gives etcd's root no data that needs another login, and a restore says so", async () => {
+it("gives etcd's root no data that needs another login, and the gap shows before a restore", async () => {
   const directory = temporaryDirectory(onTestFinished, 'lockstep-token-');
   const [tokenFile, socket] = [join(directory, 'token'), join(directory, 'etcd.sock')];
   writeFileSync(tokenFile, 'a-token-that-is-long-enough-for-an-admin');
@@ -101,6 +105,60 @@ it("gives etcd's root no data that needs another login, and a restore says so", 
   expect(values).toEqual(['in-etcd']);
   await expect.poll(() => member.output, { timeout: 60_000 }).toContain('may not read redis');
   expect(lockstep('snapshot', 'status', file).stderr).toContain(LACKS);
-  expect(restore()).toMatchObject({ status: 0, stderr: expect.stringContaining(LACKS) });
-  expect(JSON.parse(restore('--json').stdout).lacks).toEqual(['zookeeper', 'redis', 'consul']);
+  expect(restore()).toMatchObject({ status: 1, stderr: expect.stringContaining(LACKS) });
+  const allowed = restore('--allow-incomplete', '--json');
+  expect(allowed).toMatchObject({ status: 0, stderr: expect.stringContaining(LACKS) });
+  expect(JSON.parse(allowed.stdout).lacks).toEqual(['zookeeper', 'redis', 'consul']);
+
+  const admin = ['--admin', `127.0.0.1:${member.ports.admin}`, '--admin-token-file', tokenFile];
+  const findings = () => lockstep('doctor', '--json', ...admin).stdout;
+  await expect.poll(findings).toContain('snapshot-incomplete');
+  await save(socket, { authorization: token });
+  await expect.poll(findings).not.toContain('snapshot-incomplete');
+});
+
+const [HOST, OTHER_HOST] = HOSTS;
+const UNPROTECTED = '--redis-protected-mode=no';
+
+/** A member whose etcd port is on the network, and a client there. */
+async function startOnNetwork(flags: string[], redisHost = '127.0.0.1') {
+  const machine = await startMachine();
+  await machine.start([MAIN, 'serve', `--listen-etcd=${HOST}:2379`, ...flags]).printed('is ready');
+  const dial = (host: string, port: number) => machine.dial({ user: 'nobody', host, port });
+  return {
+    redis: (line: string) => redisCall(() => line.split(' '))(() => dial(redisHost, 6379)),
+    async getsState(): Promise<boolean> {
+      const socket = await dial(HOST, 2379);
+      const place = { path: '/v3/maintenance/snapshot', createConnection: () => socket };
+      const [answer] = await once(request({ ...place, method: 'POST' }).end('{}'), 'response');
+      return fileIn(await text(answer)).includes('lockstep snapshot 1');
+    },
+  };
+}
+
+describe.runIf(hasMachines)('a client of another machine', () => {
+  it.each([
+    ['on loopback by default', false, [], undefined],
+    ['on loopback by a setting', false, ['--listen-redis=127.0.0.1:6379', UNPROTECTED], undefined],
+    ['in protected mode', false, ['--listen-redis=0.0.0.0:6379'], undefined],
+    ['on another network', false, [`--listen-redis=${OTHER_HOST}:6379`, UNPROTECTED], OTHER_HOST],
+    ['opened by the image', false, ['--default-host=0.0.0.0', UNPROTECTED], undefined],
+    ['open on that address', true, [`--listen-redis=${HOST}:6379`, UNPROTECTED], HOST],
+    ['open on all addresses', true, ['--listen-redis=0.0.0.0:6379', UNPROTECTED], undefined],
+  ])("with Redis %s gets Redis's data: %s", async (_, isWhole, flags, redisHost) => {
+    const { redis, getsState } = await startOnNetwork(flags, redisHost);
+    // While only etcd is used, there is nothing to leave out.
+    expect(await getsState()).toBe(true);
+    expect(await redis('SET k v')).toBe(SERVED);
+    expect(await getsState()).toBe(isWhole);
+  });
+
+  it.each(['GUARD HIGH stock 1 DEL absent', 'SCRIPT LOAD return'])(
+    'does not get what %s has stored',
+    async (line) => {
+      const { redis, getsState } = await startOnNetwork([]);
+      expect(await redis(line)).toBe(SERVED);
+      expect(await getsState()).toBe(false);
+    },
+  );
 });

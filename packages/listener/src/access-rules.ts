@@ -27,6 +27,8 @@ export interface PortAccess {
   readonly isNamed: boolean;
   /** The setting without which it serves no other machine while it has no login. */
   readonly remoteNeeds?: string | undefined;
+  /** The addresses at which it serves its protocol's keys. `*` is all of the machine's. */
+  readonly hosts?: readonly string[];
 }
 
 export interface Caller {
@@ -58,11 +60,26 @@ export function isAdministrator(cluster: ClusterAccess, caller: Caller): boolean
   return caller.isLocal && !isSecured(cluster);
 }
 
-/** For a caller that gets a protocol's data through another protocol's port, as in a snapshot. */
-export function mayReadAllOf(cluster: ClusterAccess, protocol: string, caller: Caller): boolean {
+/**
+ * For a caller that gets a protocol's data through another protocol's port, as in a snapshot. It
+ * has connected to `host`. A port that only the image opened does not count: it may be unpublished.
+ */
+export function mayReadAllOf(
+  cluster: ClusterAccess,
+  protocol: string,
+  caller: Caller,
+  host: string,
+  ports: readonly PortAccess[],
+): boolean {
   if (isAdministrator(cluster, caller)) return true;
   if (cluster.requiresCertificates && !caller.hasCertificate) return false;
-  return !cluster.logins.includes(protocol) && !cluster.acls.includes(protocol);
+  if (cluster.logins.includes(protocol) || cluster.acls.includes(protocol)) return false;
+  return ports.some((port) => {
+    if (port.protocol !== protocol || !port.isNamed) return false;
+    if (!port.hosts?.some((one) => caller.isLocal || one === '*' || one === host)) return false;
+    const hasCertificate = caller.hasCertificate && port.name.endsWith('-tls');
+    return portRefusal(cluster, port, { ...caller, hasCertificate }) === undefined;
+  });
 }
 
 /** Whether the admin port shows data to callers that are neither administrators nor tenants. */

@@ -1,6 +1,7 @@
 // Applies `access-rules.ts` to each new connection, and again to the open ones when a login is
 // turned on or off.
 import type { Socket } from 'node:net';
+import { unmappedIp } from '@lockstep/model';
 import {
   type ClusterAccess,
   isAdministrator,
@@ -128,5 +129,7 @@ export function onceTrustIsKnown(socket: Socket, done: () => void): void {
 /** Whether a client that may save a snapshot on its own port gets this protocol's data in it. */
 export async function mayReadProtocol(socket: Socket, protocol: string): Promise<boolean> {
   await isOwnUser(socket);
-  return mayReadAllOf(clusterAccess(), protocol, callerOn(socket));
+  const host = unmappedIp(socket.localAddress ?? '');
+  const ports = [...(policy?.ports.values() ?? [])];
+  return mayReadAllOf(clusterAccess(), protocol, callerOn(socket), host, ports);
 }

@@ -41,6 +41,7 @@ export const TYPED = ({ at, port }: Terminal): string[] => [
   `${ADMIN} etcdctl lock deploy -- sh -c true`,
   `${ADMIN} etcdctl lock jobs/report echo now etcd holds it`,
   `${ADMIN} etcdctl snapshot save backup.db`,
+  'lockstep snapshot save backup.snap',
   `etcdctl --endpoints ${at(PLAIN.etcd)} --debug=false endpoint health`,
   `${ADMIN} lockstep tenant list`,
   `${ADMIN} lockstep tenant add sales --prefix redis=sales-channel`,

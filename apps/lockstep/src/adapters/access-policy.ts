@@ -3,7 +3,7 @@ import { type ClusterAccess, enforceAccess, type PortAccess, RefusalLog } from '
 import type { Replica } from '@lockstep/replica';
 import type { StateView } from '@lockstep/state-machine';
 import { tenantsOf } from '@lockstep/tenants';
-import { addressesOf } from '../settings/option-value.ts';
+import { addressesOf, isWildcard, parseAddress } from '../settings/option-value.ts';
 import type { Settings } from '../settings/settings.ts';
 import type { ZooCfg } from '../settings/zoo-cfg.ts';
 import type { Registration } from './registration.ts';
@@ -35,14 +35,18 @@ export function clusterAccessOf(
   return { namesAdministrators, requiresCertificates, logins, guests, acls };
 }
 
+const hostsOf = (listen: string): string[] =>
+  addressesOf(listen).flatMap((one) => (isWildcard(one) ? '*' : (parseAddress(one)?.host ?? [])));
+
 /** The open ports that serve data, but not the admin port, which judges each request. */
 export function portAccessOf({ adapters, settings, unnamedPorts }: AccessSettings): PortAccess[] {
   const clients = adapters.flatMap((one) =>
     one
       .ports(settings)
       .filter(({ listen, servesNoData }) => !servesNoData && addressesOf(listen).length > 0)
-      .map(({ name }) => ({
+      .map(({ name, listen }) => ({
         name,
+        hosts: name.replace(/-tls$/, '') === one.adapter.name ? hostsOf(listen) : [],
         protocol: one.adapter.name,
         remoteNeeds: one.remoteNeeds?.(settings),
       })),

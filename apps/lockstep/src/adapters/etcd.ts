@@ -12,6 +12,7 @@ import { followFiles, type SettingsLog } from '../settings/secret-file.ts';
 import { listenAddressesOf } from '../settings/security.ts';
 import type { Settings } from '../settings/settings.ts';
 import { etcdPortOf } from './etcd-address.ts';
+import { otherProtocolsOf } from './etcd-snapshots.ts';
 import { allowedHostsOf } from './host-names.ts';
 import { portOf } from './port.ts';
 import { ADAPTER_PORTS, type MemberContext, openWith, type Registration } from './registration.ts';
@@ -76,7 +77,7 @@ async function open(
   meter: RequestMeter,
   jwt: Jwt,
 ): Promise<OpenAdapter | undefined> {
-  const { settings, security, replica, metrics, log, isProtected, audit, startGate } = member;
+  const { settings, security, replica, metrics, isProtected, audit, startGate } = member;
   const [first, ...others] = listenAddressesOf(settings, 'listen-etcd', security);
   if (first === undefined) return undefined;
   const grpc = settings['etcd-grpc'] === 'grpc-js' ? 'grpc-js' : 'builtin';
@@ -90,15 +91,7 @@ async function open(
     metricsAddresses: listenAddressesOf(settings, 'listen-metrics', security),
     settings: {
       isProtected,
-      otherProtocols: {
-        names: member.protocols.filter((name) => name !== etcdAdapter.name),
-        withheld: (names) =>
-          log.warn(
-            `An etcd snapshot has only etcd's data, because its caller may not read ` +
-              `${names.join(', ')}. For a backup, save it as an administrator ` +
-              '(docs/operations/backup.md).',
-          ),
-      },
+      otherProtocols: otherProtocolsOf(member, nodeClock),
       audit,
       meter,
       startGate,

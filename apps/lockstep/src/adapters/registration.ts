@@ -64,8 +64,8 @@ export interface MemberContext {
   readonly settings: Settings;
   readonly zoo?: ZooCfg | undefined;
   readonly security: Security;
-  /** The names of all its adapters, also of those whose ports are closed. */
-  readonly protocols: readonly string[];
+  /** All its adapters, also those whose ports are closed. */
+  readonly protocols: readonly Registration['adapter'][];
   readonly replica: MemberReplica;
   readonly metrics: Metrics;
   readonly monitor: ClusterMonitor;

@@ -107,6 +107,10 @@ export function declareSnapshot(program: Command): void {
       "Accept a copy of etcd's database file, which has no hash, or ZooKeeper data that does not " +
         'match its digest.',
     )
+    .option(
+      '--allow-incomplete',
+      "Accept a file from `etcdctl snapshot save` that lacks the other protocols' data.",
+    )
     .addOption(logOption())
     .addOption(compareOption())
     .addOption(bumpOption())
@@ -144,7 +148,7 @@ export function declareSnapshot(program: Command): void {
       flags.json,
       { logDirectory: flags.sourceLogDir, zoo, zooCfg: zooPath },
       configPath,
-      archiveFlags(flags),
+      { ...archiveFlags(flags), allowIncomplete: flags.allowIncomplete },
     );
     await leaveFormerDirectory(settings.name, settings['data-dir'], usual, console.error);
   });
@@ -156,6 +160,7 @@ interface SaveFlags extends AdminFlags {
 
 interface RestoreFlags extends PointFlags {
   readonly skipHashCheck?: true;
+  readonly allowIncomplete?: true;
   readonly sourceLogDir?: string;
   readonly compare?: string[];
   readonly bumpRevision?: number;

@@ -69,9 +69,10 @@ export interface EtcdServerSettings {
   readonly isProtected?: IsProtected | undefined;
   /** Without it, a snapshot has only etcd's data. */
   readonly otherProtocols?: {
-    readonly names: readonly string[];
-    /** A snapshot has only etcd's data, because its caller may not read these. */
-    withheld(names: readonly string[]): void;
+    /** Those that have stored data, now or earlier. */
+    used(): readonly string[];
+    /** Called for each snapshot. If its caller may not read some of them, it has only etcd's data. */
+    saved(unreadable: readonly string[]): void;
   };
   readonly audit?: Audit | undefined;
   readonly meter?: RequestMeter | undefined;

@@ -52,9 +52,9 @@ async function getsAllProtocols({ settings }: EtcdServer, { connection }: Call):
   const { otherProtocols } = settings;
   if (otherProtocols === undefined) return false;
   const closed: string[] = [];
-  for (const name of otherProtocols.names)
+  for (const name of otherProtocols.used())
     if (!(await connection?.mayReadProtocol?.(name))) closed.push(name);
-  if (closed.length > 0) otherProtocols.withheld(closed);
+  otherProtocols.saved(closed);
   return closed.length === 0;
 }
 

@@ -35,6 +35,10 @@ import { CHECKPOINT, LOG, refuseOccupied, restoreInto } from './restore-director
 import type { RestoreSource } from './restore-source.ts';
 import { checkExists, SnapshotFile } from './snapshot-file.ts';
 
+interface SourceFlags extends ArchiveFlags {
+  readonly allowIncomplete?: true | undefined;
+}
+
 /** What the printed start command needs to know of the member's settings. */
 interface Serving {
   readonly configPath: string | undefined;
@@ -54,7 +58,7 @@ export async function restoreSnapshot(
   json = false,
   zookeeper: ZooKeeperSettings = {},
   configPath?: string,
-  flags: ArchiveFlags = {},
+  flags: SourceFlags = {},
 ): Promise<void> {
   const open = () => openSource(path, skipHashCheck, zookeeper, flags);
   await restoreFrom(open, settings, bump, json, configPath);
@@ -81,7 +85,7 @@ async function openSource(
   path: string,
   skipHashCheck: boolean,
   zookeeper: ZooKeeperSettings,
-  flags: ArchiveFlags,
+  flags: SourceFlags,
 ): Promise<RestoreSource> {
   if (isArchive(path)) return openArchivePoint(path, flags);
   checkExists(path);
@@ -95,7 +99,7 @@ async function openSource(
   return {
     // A member that restores only the etcd part has other data, and must form another cluster.
     fingerprint: file.fingerprint + (!file.isOwn && file.stateIn() ? ' state' : ''),
-    json: file.reportLacking(path),
+    json: file.reportLacking(path, flags.allowIncomplete === true),
     sizeBytes: file.sizeBytes,
     fill: (checkpoint, progress) => fill(checkpoint, file, path, progress),
     close: () => file.close(),

@@ -112,19 +112,22 @@ export class SnapshotFile {
     return (offset, length) => read(start + offset, length);
   }
 
-  /** Returns the protocols whose data the cluster may have had, but the file has not, and warns. */
-  reportLacking(path: string): { lacks?: string[] } {
+  /**
+   * Returns the protocols whose data the cluster may have had, but the file has not. If there are
+   * any, it warns, or throws unless `isAllowed`.
+   */
+  reportLacking(path: string, isAllowed = true): { lacks?: string[] } {
     if (this.stateIn() !== undefined || isWrittenByEtcd(new BoltReader(this.read))) return {};
     const lacks = ADAPTERS.map(({ adapter }) => adapter.name).filter(
       (name) => name !== etcdAdapter.name,
     );
-    console.error(
-      printable(
-        `Warning: ${path} lacks the data of ${lacks.join(', ')}, and the cluster's options and ` +
-          'bridges. Its caller could not read all protocols, or it is from Lockstep 0.10.0 or ' +
-          'earlier. If you use those, restore another backup.',
-      ),
-    );
+    const gap =
+      `${path} lacks the data of ${lacks.join(', ')}, and the cluster's options and bridges. ` +
+      'Its caller could not read all protocols, or it is from Lockstep 0.10.0 or earlier.';
+    if (!isAllowed) {
+      throw new Error(`${gap} Restore another backup, or pass --allow-incomplete to do without.`);
+    }
+    console.error(printable(`Warning: ${gap} If you use those, restore another backup.`));
     return { lacks };
   }
 

@@ -55,7 +55,7 @@ export function startContext(start: Start, loaded: Loaded): Running {
     settings,
     zoo,
     security,
-    protocols: adapters.map(({ adapter }) => adapter.name),
+    protocols: adapters.map(({ adapter }) => adapter),
     replica,
     metrics,
     monitor,
