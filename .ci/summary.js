@@ -35,19 +35,6 @@ for (const { fullName } of skipped.filter(({ part }) => part.startsWith('quick')
   failures.push(`npm test must skip nothing (see test/support/quick.js), but skipped: ${fullName}`);
 }
 
-// The simulation tests attach the digest of each run to their result.
-// At least one other line of Node.js must have repeated each run of the first part.
-const runs = tests.filter(({ meta }) => meta?.digest !== undefined);
-const compared = runs.filter(({ part }) => part === parts[0]);
-if (compared.length === 0) failures.push('no simulation test reported a digest');
-for (const { fullName: name, meta } of compared) {
-  const repeats = runs.filter(({ part, fullName }) => part !== parts[0] && fullName === name);
-  if (repeats.length === 0) failures.push(`no other Node.js repeated: ${name}`);
-  for (const { part } of repeats.filter((repeat) => repeat.meta.digest !== meta.digest)) {
-    failures.push(`the digests of ${parts[0]} and ${part} differ: ${name}`);
-  }
-}
-
 function printHighest(title, rows) {
   const total = rows.reduce((sum, { seconds }) => sum + seconds, 0);
   console.log(`${title} (${total.toFixed(0)} s in ${rows.length} files):`);
@@ -71,7 +58,6 @@ const count = (kind) => starts.filter((name) => name.startsWith(`${kind}-`)).len
 console.log(
   `Started ${count('cluster')} clusters, ${count('member')} member processes and ${count('jvm')} JVMs.`,
 );
-console.log(`Compared the digests of ${compared.length} simulator runs between Node.js versions.`);
 for (const failure of failures) console.log(`FAILED ${failure}`);
 console.log(`${skipped.length} skipped`);
 console.log(`${passed.length} passed, ${failures.length} failed`);

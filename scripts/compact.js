@@ -29,7 +29,7 @@ export function compact(lines, payload, nameOf) {
       entry.originalLine !== before.originalLine || entry.originalColumn !== before.originalColumn;
     return startsWithToken ? text.slice(indent) : text;
   });
-  const files = payload.sources.map(nameOf);
+  const files = payload.sources.map((source) => nameOf(source ?? ''));
   const origins = { files, steps: deflateSync(steps, { level: 1 }).toString('base64') };
   return { text: texts.join('\n'), origins };
 }

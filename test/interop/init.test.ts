@@ -7,7 +7,6 @@ import { join } from 'node:path';
 import { promisify, stripVTControlCharacters } from 'node:util';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { MAIN, Member, type MemberPorts } from '../support/cluster.ts';
-import { withoutNodeNotes } from '../support/node-notes.ts';
 import { freePortRange } from '../support/ports.ts';
 import { isLong } from '../support/rounds.ts';
 import { shownOutput } from '../support/shown-output.ts';
@@ -172,7 +171,7 @@ describe.runIf(testsWith('curl'))('access', () => {
   });
 
   it('only the administrator and the token may administer', async () => {
-    const doctor = () => shell(`${ADMIN} lockstep doctor`).then(withoutNodeNotes);
+    const doctor = () => shell(`${ADMIN} lockstep doctor`);
     await expect.poll(doctor, { timeout: 60_000 }).toBe('Checked n1, n2, n3: no problems found.');
     expect(await shell(`${SHOP} lockstep snapshot save x`)).toContain('tenant shop may not use');
     expect(existsSync(join(root, 'x'))).toBe(false);

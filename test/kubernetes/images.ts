@@ -1,4 +1,4 @@
-// Writes the node's images into a directory: `node --import tsx images.ts DIRECTORY [SCENARIO]`.
+// Writes the node's images into a directory: `node images.ts DIRECTORY [SCENARIO]`.
 import { existsSync, renameSync, rmSync, symlinkSync } from 'node:fs';
 import { join } from 'node:path';
 import { buildahIn, buildImage } from '../../scripts/image.js';

@@ -9,7 +9,7 @@ fi
 if [ -z "${LOCKSTEP_IMAGES:-}" ]; then
   LOCKSTEP_IMAGES=$(mktemp -d) && export LOCKSTEP_IMAGES
   trap 'rm -rf "$LOCKSTEP_IMAGES"' EXIT
-  node --import tsx test/kubernetes/images.ts "$LOCKSTEP_IMAGES" "${@:1:1}"
+  node test/kubernetes/images.ts "$LOCKSTEP_IMAGES" "${@:1:1}"
 fi
 printf '%s\n' "${1:-${scenarios[@]}}" |
   xargs -P $((($(nproc) + 1) / 2)) -I {} env SCENARIO={} bash test/kubernetes/isolate.sh \

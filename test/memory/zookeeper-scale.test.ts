@@ -39,7 +39,7 @@ interface Held {
 
 /** Opens sessions in a process of its own, which ends with the test. */
 async function hold(ports: readonly number[], count: number): Promise<ChildProcess> {
-  const execArgv = ['--conditions=@lockstep/source', '--import', 'tsx'];
+  const execArgv = ['--conditions=@lockstep/source'];
   const args = [ports.join(','), String(count), String(SESSION_TIMEOUT_MS)];
   const child = fork(HOLDER, args, { execArgv });
   onTestFinished(() => void child.kill());

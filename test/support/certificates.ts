@@ -39,8 +39,7 @@ export class TestAuthority {
       signingAlgorithm: { name: 'ECDSA', hash: 'SHA-256' },
     });
     const file = join(this.directory, 'revoked.pem');
-    // OpenSSL knows it by another name than the library.
-    writeFileSync(file, list.toString('pem').replaceAll(' CRL-', ' X509 CRL-'));
+    writeFileSync(file, list.toString('pem'));
     return file;
   }
 

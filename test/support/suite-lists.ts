@@ -205,24 +205,6 @@ export const LONGEST: readonly string[] = inTest(
   'interop/redis',
 );
 
-/** Files and folders that `.ci/run` repeats on Node.js 20, because it may differ there. */
-export const ON_OLDEST_NODE: readonly string[] = [
-  // The summary compares its digests.
-  'tools/simulator/test/drawn-seeds.test.ts',
-  // Sockets, TLS and HTTP/2
-  'packages/listener/',
-  'packages/transport/',
-  'packages/adapter-etcd/test/connection.test.ts',
-  'packages/adapter-etcd/test/grpc-calls.test.ts',
-  'packages/adapter-etcd/test/grpc-streams.test.ts',
-  'packages/client/test/security.test.ts',
-  'test/system/client-cancels.test.ts',
-  // V8's flags. A member moves to a larger heap in a worker thread on Node.js 20, later by `execve`.
-  'apps/lockstep/test/compile-early.test.ts',
-  ...inTest('system/four-protocols', 'system/piped-settings', 'system/shutdown', 'system/signals'),
-  ...inTest('system/node-20'),
-];
-
 /** Their clients have time limits under heavy load, so `.ci/long busy-clients` runs them one at a time. */
 export const BUSY: readonly string[] = inTest(
   'interop/neighbours/all-noises',

@@ -16,7 +16,6 @@ import {
   LONG_AT_SHORT_SIZE,
   LONG_ONLY,
   LONGEST,
-  ON_OLDEST_NODE,
   RUN_THE_MANUAL,
 } from './suite-lists.ts';
 
@@ -35,7 +34,6 @@ const LISTS = {
     LONG_AT_SHORT_SIZE,
     LONG_ONLY,
     LONGEST,
-    ON_OLDEST_NODE,
     RUN_THE_MANUAL,
   ],
   'tools/bench/src/target-table.ts': [TIMED],
@@ -54,8 +52,6 @@ const MODES: Readonly<Record<string, (file: string) => boolean>> = {
   quick: isQuick,
   // What `.ci/run` adds to it
   rest: (file) => !isQuick(file) && !COSTLY.includes(file) && !LONG_ONLY.includes(file),
-  // What it repeats on Node.js 20
-  oldest: (file) => ON_OLDEST_NODE.some((path) => isAt(file, path)),
   // `.ci/long costly`
   costly: (file) => COSTLY.includes(file),
   // `.ci/long --short costly`

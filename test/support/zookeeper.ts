@@ -47,7 +47,7 @@ export class SocketClient {
       });
     });
     socket.on('error', () => {});
-    socket.on('data', (chunk) => {
+    socket.on('data', (chunk: Buffer) => {
       this.#input.push(chunk);
       if (this.#onFrame === undefined) this.received = Buffer.concat([this.received, chunk]);
       else this.passFramesTo(this.#onFrame);

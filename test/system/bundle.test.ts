@@ -72,9 +72,9 @@ it('a damaged table of origins leaves stack traces unmapped', () => {
   expect(stackInside(main)).toMatch(/^Error\n.* at .*lockstep-bundle:\d+/s);
 });
 
-it('encrypts where `require` cannot load ES modules, as on Node.js 22.11', () => {
+it('has the ES module that encrypts', () => {
   const key = join(besideBuild(), 'key');
-  const words = ['--no-experimental-require-module', LOCKSTEP, 'backup', 'keygen', key];
+  const words = [LOCKSTEP, 'backup', 'keygen', key];
   execFileSync(process.execPath, words);
   expect(readFileSync(key, 'utf8')).toContain('AGE-SECRET-KEY-');
 });

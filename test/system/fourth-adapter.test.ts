@@ -17,7 +17,6 @@ beforeAll(async () => {
   cluster = await Cluster.start(3, [], {
     main: fileURLToPath(new URL('../support/member-with-line-adapter.ts', import.meta.url)),
     env: (name) => ({
-      NODE_OPTIONS: '--import tsx',
       LINE_ADDRESS: `127.0.0.1:${ports[Number(name.slice(1)) - 1]}`,
     }),
   });

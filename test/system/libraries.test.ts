@@ -24,7 +24,7 @@ const printed = (library: string, language: string): string =>
 /** Compiles under `strict`, and checks the libraries' declarations too. */
 async function compile(project: string, ...files: string[]): Promise<void> {
   const nodeTypes = ['--types', 'node', '--typeRoots', join(ROOT, 'node_modules/@types')];
-  const options = ['--strict', '--module', 'nodenext', '--target', 'es2023', ...nodeTypes];
+  const options = ['--strict', '--module', 'nodenext', '--target', 'esnext', ...nodeTypes];
   const tsc = join(ROOT, 'node_modules/.bin/tsc');
   await run(project, tsc, ...options, '--rewriteRelativeImportExtensions', ...files);
 }
@@ -100,16 +100,15 @@ describe.runIf(isLong)('the engine packages, installed together', () => {
     const lines = entryPoints.map(
       (name) => `if (Object.keys(await import('${name}')).length > 0) console.log('${name}');`,
     );
-    // One has only types, and the other is imported for its effect.
-    const empty = ['@lockstep/admin/api', '@lockstep/replica/optimizer'];
-    const exporting = entryPoints.filter((name) => !empty.includes(name));
+    // This one has only types.
+    const exporting = entryPoints.filter((name) => name !== '@lockstep/admin/api');
     expect(await compileAndRun(project, lines.join('\n'))).toBe(`${exporting.join('\n')}\n`);
   });
 
   async function runExample(folder: string, ...args: string[]): Promise<string[]> {
     const copy = join(project, basename(folder));
     cpSync(manualPath(`packages/${folder}`), copy, { recursive: true });
-    const output = await run(copy, join(ROOT, 'node_modules/.bin/tsx'), 'main.ts', ...args);
+    const output = await run(copy, process.execPath, 'main.ts', ...args);
     return output.trim().split('\n');
   }
 

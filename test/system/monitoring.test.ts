@@ -68,9 +68,7 @@ describe('three members', () => {
     for (const member of cluster.members) {
       await logged(member, /^\d{4}-\d\d-\d\dT[\d:.]{12}Z info n\d is the leader in term \d+/m);
       const warnings = member.output.match(/Z (warn|error) .*/g) ?? [];
-      expect(warnings.filter(isNeedless), warnings.join('\n')).toEqual(
-        process.version.startsWith('v20.') ? [expect.stringContaining('runs on Node.js 20')] : [],
-      );
+      expect(warnings.filter(isNeedless), warnings.join('\n')).toEqual([]);
     }
   });
 

@@ -157,8 +157,10 @@ it('`status` says so if an admin address leads to another member', async () => {
   onTestFinished(() => relay.close());
   const status = () =>
     promisify(execFile)(process.execPath, [MAIN, 'status', '--admin', shared]).catch((end) => end);
-  await expect.poll(status, PATIENT).toMatchObject({
-    code: 1,
-    stdout: expect.stringMatching(/n2 .*its admin address leads to n1.*\n.*n3 .*leads to n1/),
-  });
+  await expect
+    .poll(() => status(), PATIENT)
+    .toMatchObject({
+      code: 1,
+      stdout: expect.stringMatching(/n2 .*its admin address leads to n1.*\n.*n3 .*leads to n1/),
+    });
 });

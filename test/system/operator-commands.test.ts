@@ -10,7 +10,6 @@ import { lockstep, lockstepJson } from '../../apps/lockstep/test/run-command.ts'
 import { TestAuthority } from '../support/certificates.ts';
 import { Cluster, MAIN } from '../support/cluster.ts';
 import { Etcd } from '../support/etcd.ts';
-import { withoutNodeNotes } from '../support/node-notes.ts';
 import { freePorts } from '../support/ports.ts';
 import { memberEnvironment, spawnTied } from '../support/processes.ts';
 import { Redis } from '../support/redis.ts';
@@ -60,7 +59,7 @@ const findings = async () => (await lockstepJson('doctor')).findings;
 it('doctor finds nothing in a healthy cluster', () =>
   eventually(async () => {
     const { out, code } = await lockstep('doctor');
-    expect([withoutNodeNotes(out), code]).toEqual(['Checked n1, n2, n3: no problems found.\n', 0]);
+    expect([out, code]).toEqual(['Checked n1, n2, n3: no problems found.\n', 0]);
     expect(out).toContain(shownOutput(PAGE, 'Checked'));
   }));
 

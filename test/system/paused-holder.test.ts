@@ -10,7 +10,7 @@ it('a holder paused past its lease is refused by every resource that is guarded'
   );
   const quick = ['file', 'HTTP', 'SQLite', 'PostgreSQL', 'Lockstep'];
   const chosen = isLong ? [...quick, 'Redis', 'MySQL', 'S3', 'Kafka'] : quick;
-  const args = ['--import', 'tsx', program, 'paused-holder', ...chosen];
+  const args = [program, 'paused-holder', ...chosen];
   const { stdout } = await promisify(execFile)(process.execPath, args);
   const count = (text: string) => stdout.split(text).length - 1;
   // Databases may be missing, but not in CI.

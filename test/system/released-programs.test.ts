@@ -153,7 +153,7 @@ describe.skipIf(previous.missing !== undefined)(`the manual of ${PREVIOUS}`, () 
     for (const path of filesIn(folder, /\.ts$/)) save(path, read(path));
     const ports = (await freePorts(6)).map(String);
     const main = join(directory, folder, 'main.ts');
-    const output = await run(ROOT, process.execPath, '--import=tsx', main, ...ports);
+    const output = await run(ROOT, process.execPath, main, ...ports);
     const [first, second] = [...output.matchAll(/ACQUIRE .* -> OK (\d+)$/gm)].map(([, n]) => +n!);
     expect(second).toBeGreaterThan(first!);
     expect(output).toContain(`n3: HOLDER job -> HELD alice ${first}\n`);

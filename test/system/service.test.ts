@@ -4,7 +4,6 @@ import { cpSync, mkdirSync, readdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { logFile, txn } from '../../packages/adapter-zookeeper/test/zookeeper-files.ts';
-import { withoutNodeNotes } from '../support/node-notes.ts';
 import { freePortRange, freePorts } from '../support/ports.ts';
 import { isLong } from '../support/rounds.ts';
 import { BOOTSTRAP, blockOf, canRunService, Machine } from '../support/service.ts';
@@ -53,7 +52,7 @@ describe.runIf(canRunService)('a member from `lockstep init`', () => {
     await expect(machine.start()).rejects.toThrow('a restore did not finish');
     await machine.follow(RESTORE);
     expect(admin('get k').trim()).toBe('saved');
-    expect(withoutNodeNotes(machine.output)).not.toContain(' warn ');
+    expect(machine.output).not.toContain(' warn ');
   });
 
   it('starts after `recover` by root, and not on the identity from before', async () => {
@@ -91,7 +90,7 @@ describe.runIf(canRunService)('a member from `lockstep init`', () => {
       machine.shell(await remedyOf(machine, /LOCKSTEP_DATA_DIR.*etc\/lockstep\/data/));
       await machine.start();
       expect(admin('get k').trim()).toBe('saved');
-      expect(withoutNodeNotes(machine.output)).not.toContain(' warn ');
+      expect(machine.output).not.toContain(' warn ');
     },
   );
 });
@@ -175,7 +174,7 @@ describe.runIf(canRunService && isLong)('three machines', () => {
   };
   const isWell = async (...names: string[]) => {
     for (const name of names) await machines[name].ready();
-    const doctor = () => withoutNodeNotes(administer('lockstep doctor || true'));
+    const doctor = () => administer('lockstep doctor || true');
     await expect
       .poll(doctor, { timeout: 60_000 })
       .toBe(`Checked ${names.join(', ')}: no problems found.\n`);

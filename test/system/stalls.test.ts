@@ -293,11 +293,10 @@ describe('S3', () => {
       }),
     );
     const env = { ...s3Environment(`https://${s3}`), HTTPS_PROXY: `http://u:p%40@${proxy}` };
-    // Node.js 22 cannot `require` an ES module before 22.12.
-    // And a busy machine may run the command again only after the server has begun the handshake.
+    // A busy machine may run the command again only after the server has begun the handshake.
     const slow = join(authority.directory, 'slow.cjs');
     writeFileSync(slow, PAUSE_AFTER_HELLO);
-    const NODE_OPTIONS = `--no-experimental-require-module --require ${slow}`;
+    const NODE_OPTIONS = `--require ${slow}`;
     expect(await run(LIST, { ...env, NODE_OPTIONS, NODE_EXTRA_CA_CERTS: authority.ca })).toEqual(
       failure(/holds no backup/),
     );

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { LockTable } from '../src/state/lock-table.ts';
 
@@ -25,7 +25,7 @@ const view = fc.record({
   steps: fc.array(step, { minLength: 1 }),
 });
 
-it('equals a table that is filtered and sorted anew after every change', () => {
+it('equals a table that is filtered and sorted anew after every change', async () => {
   const property = fc.property(fc.array(view, { maxLength: 4 }), (views) => {
     const table = new LockTable();
     const held = new Map();
@@ -53,7 +53,7 @@ it('equals a table that is filtered and sorted anew after every change', () => {
       }
     }
   });
-  fc.assert(property, { seed: 1, numRuns: 60 });
+  await fc.assert(property, { seed: 1, numRuns: 60 });
 });
 
 it('finds a lock by its holder once the member has named that', () => {

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { formatCountdown, formatDuration, sentence } from '../src/text/format.ts';
 import { splitName, splitValue } from '../src/text/invisible.ts';
@@ -30,11 +30,11 @@ describe('invisible characters', () => {
 });
 
 describe('values', () => {
-  it('are indented as JSON.stringify indents them', () => {
+  it('are indented as JSON.stringify indents them', async () => {
     const property = fc.property(fc.array(fc.jsonValue()), (value) => {
       expect(indentJson(JSON.stringify(value))).toBe(JSON.stringify(value, null, 2));
     });
-    fc.assert(property, { seed: 1 });
+    await fc.assert(property, { seed: 1 });
   });
 
   it('keep their large numbers and repeated keys', () => {

@@ -1,7 +1,7 @@
 #!/usr/bin/env node
 // Starts `run.ts` from the bundle that scripts/bundle.js has made. Finding and compiling a thousand
-// modules would take most of a start. The bundle is a script, because Node.js 20 has no code cache
-// for modules.
+// modules would take most of a start. The bundle is a script, because Node.js keeps the code
+// cache of modules only in a writable directory.
 import { createRequire } from 'node:module';
 
 interface Origins {

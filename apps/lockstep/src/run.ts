@@ -1,5 +1,4 @@
 // The entry point of the bundle.
-import '@lockstep/replica/optimizer';
 import { LockstepError, printable } from '@lockstep/model';
 import { createProgram } from './cli/program.ts';
 import { limitStalls } from './cli/stalls.ts';

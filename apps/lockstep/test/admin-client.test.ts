@@ -144,17 +144,6 @@ describe('doctor sees what no member can', () => {
     expect(findings.map(({ id }) => id)).toEqual(ids);
     expect(code).toBe(expected);
   });
-
-  it('mentions Node.js 20 without changing its exit code', async () => {
-    const admin = await Promise.all([
-      healthy('n1', { version: '0.4.0', nodeVersion: '20.19.0' }),
-      healthy('n2', { version: '0.4.0', nodeVersion: '24.1.0' }),
-      healthy('n3', { version: '0.4.0' }),
-    ]);
-    const { out, code } = await lockstep('doctor', '--admin', admin.join());
-    expect(out).toMatch(/^note +n1 runs on Node.js 20.19.0.*\n\nChecked .*no problems found.\n$/);
-    expect(code).toBe(0);
-  });
 });
 
 it('promote waits for a running learner to catch up', async () => {

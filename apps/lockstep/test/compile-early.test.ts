@@ -1,4 +1,3 @@
-// This test starts a process. It is a unit test because unit tests run on every version of Node.js.
 import { execFile } from 'node:child_process';
 import { promisify } from 'node:util';
 import { expect, test } from 'vitest';
@@ -18,7 +17,7 @@ const PROGRAM = `
 `;
 
 test('the compiler holds little memory when many functions become hot at once', async () => {
-  const flags = ['--v8-pool-size=1', '--import=tsx', '--input-type=module'];
+  const flags = ['--v8-pool-size=1', '--input-type=module'];
   const { stdout, stderr } = await promisify(execFile)(process.execPath, [...flags, '-e', PROGRAM]);
 
   // V8 reports an unknown flag here.

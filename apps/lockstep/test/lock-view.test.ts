@@ -2,7 +2,7 @@
 // test/interop/bridge/matrix/listing.ts compares the listing with the libraries themselves.
 import { listEtcdLocks } from '@lockstep/adapter-etcd';
 import { listZookeeperLocks } from '@lockstep/adapter-zookeeper';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it, onTestFinished } from 'vitest';
 import { KV } from '../../../packages/adapter-etcd/src/wire/api.ts';
 import {
@@ -51,7 +51,9 @@ it.each(['', '-1'])(
     ];
     const step = fc.tuple(fc.nat(9), fc.constantFrom('a/', 'a/', 'a/', 'a/b/', 'a/data-'));
     const live = [];
-    for (const [at, [number, prefix]] of fc.sample(step, { seed: 1, numRuns: 150 }).entries()) {
+    for (const [at, [number, prefix]] of (
+      await fc.sample(step, { seed: 1, numRuns: 150 })
+    ).entries()) {
       if (number < 2 * live.length) await deleteKey(live.splice(number >> 1, 1)[0].key);
       else {
         const claim = claims[(at >> 4) % 3];

@@ -43,7 +43,7 @@ function serverOptions({ receiveTimeoutMs = 60_000 }: ConsulOptions): ServerOpti
     keepAliveTimeout: 0,
     // Fits the longest key, with every byte escaped.
     maxHeaderSize: 32 * 1024,
-    // Node.js 20's default. With more, a waiting upload is read twice as far, as it is with TLS.
+    // With the default of 64 KiB, a waiting upload is read twice as far, as it is with TLS.
     highWaterMark: 16 * 1024,
   };
 }

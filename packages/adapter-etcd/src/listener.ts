@@ -70,13 +70,9 @@ export interface EtcdServerHandle {
  */
 const FIRST_BYTES_TIMEOUT_MS = 300_000;
 const IDLE_CHECK_MS = 50;
-/**
- * The first bytes of connections that are not plain HTTP/1. Gateway paths take only POST, so a GET
- * asks for a WebSocket. WebSockets get their own server, because a Node.js server cannot decline an
- * upgrade, and clients offer other upgrades (Java's HTTP/2 over plain text).
- */
-const BEGINNINGS = { http2: 'PRI', webSocket: 'GET /v3' } as const;
-type Protocol = keyof typeof BEGINNINGS | 'http';
+/** The first bytes of HTTP/2. Any other connection is HTTP/1. */
+const PREFACE_START = 'PRI';
+type Protocol = 'http' | 'http2';
 
 /**
  * Serves gRPC and HTTP/1 on one port. As in etcd, the first bytes of a connection select the
@@ -116,10 +112,9 @@ function start(
   const grpc = new Transport(new GrpcMethods(server, monitor, served), createShared());
   const gateway = new Gateway(server, monitor, served);
   const http = createHttpServer(server, gateway, options.metrics);
-  const webSocket = createHttpServer(server, gateway, options.metrics);
-  acceptWebSockets(webSocket, server, gateway);
+  acceptWebSockets(http, server, gateway);
   const bare = createHttpServer(server, undefined, options.metrics);
-  const connections = new Connections(server, grpc, { http, webSocket, bare });
+  const connections = new Connections(server, grpc, { http, bare });
   const close = (closed: () => void): void => {
     monitor.close();
     hub.close();
@@ -147,7 +142,8 @@ function start(
  */
 const TLS_PROTOCOLS = ['http/1.1', 'h2'];
 
-interface HttpServers extends Readonly<Record<Exclude<Protocol, 'http2'>, HttpServer>> {
+interface HttpServers {
+  readonly http: HttpServer;
   /** Serves only metrics and health. */
   readonly bare: HttpServer;
 }
@@ -186,7 +182,7 @@ class Connections {
       detectProtocol(socket, this.#server.settings.startGate, (protocol) => {
         this.#silent.delete(socket);
         if (protocol === 'http2') this.#acceptGrpc(socket, connection);
-        else this.#servers[protocol].emit('connection', socket);
+        else this.#servers.http.emit('connection', socket);
       });
     };
     const acceptBare = (socket: Socket): void => {
@@ -265,10 +261,9 @@ function detectProtocol(
     const chunk: Buffer | null = socket.read();
     if (chunk !== null) head = head.length === 0 ? chunk : Buffer.concat([head, chunk]);
     if (socket.destroyed || socket.readableEnded) return;
-    const start = head.toString('latin1', 0, 16);
-    const beginnings = Object.entries(BEGINNINGS) as [Protocol, string][];
-    if (beginnings.some(([, text]) => start !== text && text.startsWith(start))) return;
-    const protocol = beginnings.find(([, text]) => start.startsWith(text))?.[0] ?? 'http';
+    const start = head.toString('latin1', 0, PREFACE_START.length);
+    if (start !== PREFACE_START && PREFACE_START.startsWith(start)) return;
+    const protocol = start === PREFACE_START ? 'http2' : 'http';
     if (protocol === 'http2' && gate?.isOpen === false && isOnlyGreeting(head)) return;
     stopWaiting?.();
     socket.off('readable', look);

@@ -58,7 +58,7 @@ describe('alarms', () => {
     await fixture.call(LEASE.revoke, { ID: 5n });
     const { header } = await fixture.call(KV.range, { key: b('kept') });
     await fixture.call(KV.compact, { revision: header!.revision });
-    await expect.poll(alarms).toEqual([]);
+    await expect.poll(() => alarms()).toEqual([]);
     await fixture.call(KV.put, put('again'));
   });
 

@@ -4,7 +4,7 @@ import { type AddressInfo, createServer, type Server, type Socket } from 'node:n
 import { Duplex } from 'node:stream';
 import { MemoryBudget } from '@lockstep/listener';
 import { InvariantError } from '@lockstep/model';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
 import { fakeOwnTimers } from '../../../test/support/own-timers.ts';
 import { rounds } from '../../../test/support/rounds.ts';
@@ -88,7 +88,7 @@ describe('beside another implementation', () => {
       constants.PADDING_STRATEGY_MAX,
     );
     await fc.assert(
-      fc.asyncProperty(exchanges, settings, padding, async (all, wanted, paddingStrategy) => {
+      fc.property(exchanges, settings, padding, async (all, wanted, paddingStrategy) => {
         const { port } = server.address() as AddressInfo;
         session?.destroy();
         session = connect(`http://127.0.0.1:${port}`, { settings: wanted, paddingStrategy });
@@ -486,7 +486,7 @@ describe('against clients that mean harm', () => {
     const change = fc.tuple(fc.nat(bytes.length - 1), fc.nat(255));
     const cuts = fc.array(fc.nat(bytes.length), { maxLength: 5 });
     await fc.assert(
-      fc.asyncProperty(fc.array(change, { maxLength: 6 }), cuts, async (changes, places) => {
+      fc.property(fc.array(change, { maxLength: 6 }), cuts, async (changes, places) => {
         const socket = open();
         const changed = Buffer.from(bytes);
         for (const [at, value] of changes) changed[at] = value;

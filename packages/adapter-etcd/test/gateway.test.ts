@@ -134,6 +134,7 @@ describe('requests', () => {
     ['a list instead of an object', []],
     ['an object that has no text', { key: base64('a'), limit: { toString: 1, valueOf: 1 } }],
     ['a name that has none', { key: base64('a'), sort_order: { toString: 1, valueOf: 1 } }],
+    ['a fraction in a deep list', `{"limit":${'['.repeat(50_000)}1.5${']'.repeat(50_000)}}`],
     ['a list too deep to be shown', `{"limit":${'['.repeat(50_000)}${']'.repeat(50_000)}}`],
     ['no JSON', '{"key":'],
   ])('refuses %s', async (_name, body) => {

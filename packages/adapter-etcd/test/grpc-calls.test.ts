@@ -250,8 +250,6 @@ it('stops a member that finds itself wrong, whatever its client is told', async 
   });
   const listeners = process.listeners('uncaughtException');
   process.removeAllListeners('uncaughtException');
-  // In a worker thread, Node.js 24 reports a microtask's exception twice.
-  process.on('uncaughtException', () => {});
   try {
     for (const value of [b('plain'), Buffer.alloc(200_000)]) {
       const stopped = once(process, 'uncaughtException');

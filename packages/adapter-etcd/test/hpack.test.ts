@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { headerBlock } from '../src/http2/header-block.ts';
 import { HeaderDecoder } from '../src/http2/header-decoder.ts';
@@ -97,11 +97,11 @@ describe('examples of RFC 7541, appendix C', () => {
 });
 
 describe('header blocks', () => {
-  it('are read as they were written, whatever came before', () => {
+  it('are read as they were written, whatever came before', async () => {
     const name = fc.stringMatching(/^[a-z][a-z0-9-]{0,20}$/);
     const field = fc.tuple(name, fc.stringMatching(/^[ -~]{0,200}$/));
     const decoder = new HeaderDecoder();
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(field), (fields: Field[]) => {
         const expected = fields.map(([key, value]) => `${key}: ${value}`);
         expect(decode(decoder, headerBlock(fields))).toEqual(expected);
@@ -109,9 +109,9 @@ describe('header blocks', () => {
     );
   });
 
-  it('mean something or end the connection, whatever their bytes', () => {
+  it('mean something or end the connection, whatever their bytes', async () => {
     const decoder = new HeaderDecoder();
-    fc.assert(
+    await fc.assert(
       fc.property(fc.uint8Array({ maxLength: 300 }), (bytes) => {
         try {
           decode(decoder, Buffer.from(bytes));

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { IntervalTree } from '../src/local/interval-tree.ts';
 import { contains, isEmptyRange, type KeyRange } from '../src/wire/key-range.ts';
@@ -9,8 +9,8 @@ const range = fc
   .filter((candidate) => !isEmptyRange(candidate));
 const step = fc.record({ remove: fc.boolean(), at: fc.nat(), range });
 
-it('finds the same items as looking at every range, whatever was inserted and removed', () => {
-  fc.assert(
+it('finds the same items as looking at every range, whatever was inserted and removed', async () => {
+  await fc.assert(
     fc.property(
       fc.array(step, { maxLength: 60 }),
       fc.array(key, { maxLength: 20 }),

@@ -1,6 +1,6 @@
 import { BinaryWriter as ProtobufWriter } from '@bufbuild/protobuf/wire';
 import { BinaryReader, BinaryWriter } from '@lockstep/model';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import type { PutRequest, RangeRequest, RequestOp, TxnRequest } from '../src/gen/rpc.ts';
 import { RangeRequest as RangeMessage, TxnRequest as TxnMessage } from '../src/gen/rpc.ts';
@@ -105,8 +105,8 @@ const plain = (value: unknown): unknown =>
   );
 
 describe('a transaction in a command', () => {
-  it('reads back as what the request said, over the wire and into the log', () => {
-    fc.assert(
+  it('reads back as what the request said, over the wire and into the log', async () => {
+    await fc.assert(
       fc.property(txn, (request) => {
         const received = decodeRequest(TxnMessage, encodeMessage(TxnMessage, request), 1e6);
         const writer = new BinaryWriter();

@@ -1,5 +1,5 @@
 import type { ClientReadableStream } from '@grpc/grpc-js';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { rounds } from '../../../test/support/rounds.ts';
 import * as api from '../src/wire/api.ts';
@@ -85,7 +85,7 @@ function send(rpc: AnyRpc, bytes: Buffer): Promise<number> {
 
 it('answers whatever bytes a request holds, and goes on serving', async () => {
   await fc.assert(
-    fc.asyncProperty(
+    fc.property(
       fc.constantFrom(...rpcs),
       fc.array(message, { minLength: 4, maxLength: 8 }),
       async (rpc, all) => {

@@ -1,7 +1,7 @@
 // Every form of a range, beside a writer, against a model that keeps each version of each key.
 // The test knows nothing of how the server reads. Its ranges only differ much in size.
 import { encodeRaiseFeatureLevel, FEATURE_LEVEL } from '@lockstep/state-machine';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { rounds } from '../../../test/support/rounds.ts';
 import type { KeyValue } from '../src/gen/kv.ts';
@@ -203,7 +203,7 @@ it.each(GROUPS)(
   'a range over $keys keys with values of $valueBytes bytes matches the model in every form',
   (group) =>
     fc.assert(
-      fc.asyncProperty(queries, writes, async (query, changes) => {
+      fc.property(queries, writes, async (query, changes) => {
         const reads = Object.keys(FORMS).map((form) =>
           pagesOf(form, requestOf(group, query, form)),
         );

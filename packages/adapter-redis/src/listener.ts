@@ -231,7 +231,7 @@ function attach(
     'keepAliveMs' in session ? session.keepAliveMs : keepAliveMs(session),
   );
   if (server === core) onDismissal(socket, () => session.end());
-  socket.on('data', (chunk) => session.receive(chunk));
+  socket.on('data', (chunk: Buffer) => session.receive(chunk));
   // A client that has half-closed may still be reading.
   socket.allowHalfOpen = true;
   socket.on('end', () => session.receivedAll());

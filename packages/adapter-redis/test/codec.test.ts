@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { isProtocolError, RequestParser } from '../src/wire/codec.ts';
 import { encode } from './raw-client.ts';
@@ -32,8 +32,8 @@ const word = fc.uint8Array({ maxLength: 40 }).map((bytes) => Buffer.from(bytes).
 const request = fc.array(word, { minLength: 1, maxLength: 6 });
 
 describe('the request parser', () => {
-  it('gives the same requests however the bytes are cut', () => {
-    fc.assert(
+  it('gives the same requests however the bytes are cut', async () => {
+    await fc.assert(
       fc.property(fc.array(request, { maxLength: 8 }), fc.array(fc.nat()), (requests, cuts) => {
         const bytes = Buffer.concat(requests.map(encode));
         expect(parseAll(split(bytes, cuts))).toEqual(requests);
@@ -41,14 +41,14 @@ describe('the request parser', () => {
     );
   });
 
-  it('gives the same large requests however the bytes are cut', () => {
+  it('gives the same large requests however the bytes are cut', async () => {
     const text = Array.from({ length: 30_000 }, (_, i) => i).join(' ');
     const long = fc.oneof(
       word,
       fc.integer({ min: 1, max: text.length }).map((length) => text.slice(-length)),
     );
     const requests = fc.array(fc.array(long, { minLength: 1, maxLength: 3 }), { maxLength: 3 });
-    fc.assert(
+    await fc.assert(
       fc.property(requests, fc.array(fc.nat(), { maxLength: 60, size: 'max' }), (sent, cuts) => {
         const bytes = Buffer.concat(sent.map(encode));
         // Also around the end of the last bulk.
@@ -67,13 +67,13 @@ describe('the request parser', () => {
     }
   });
 
-  it('never throws on random bytes, and says the same whole or byte by byte', () => {
+  it('never throws on random bytes, and says the same whole or byte by byte', async () => {
     const alphabet = fc.constantFrom(...'*$:\r\n0123-" \'\\xabGET'.split(''));
     const text = fc.oneof(
       fc.array(alphabet, { maxLength: 60 }).map((chars) => chars.join('')),
       word,
     );
-    fc.assert(
+    await fc.assert(
       fc.property(text, (input) => {
         const bytes = Buffer.from(input, 'latin1');
         const single = [...bytes].map((byte) => Buffer.from([byte]));

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { recogniseLockScript } from '../src/scripting/lock-script.ts';
 import { sha1 } from '../src/wire/sha1.ts';
@@ -86,7 +86,7 @@ async function seen(script: string, before: readonly string[], how: string, args
 describe('a recognised lock script', () => {
   it('does and tells the same as in the interpreter', async () => {
     const cases = fc.tuple(lockScript, holder, circumstances, sending, words);
-    const property = fc.asyncProperty(cases, async ([script, held, more, how, args]) => {
+    const property = fc.property(cases, async ([script, held, more, how, args]) => {
       const interpreted = `${script} -- with a comment`;
       expect(recogniseLockScript(script)).toBeDefined();
       expect(recogniseLockScript(interpreted)).toBeUndefined();

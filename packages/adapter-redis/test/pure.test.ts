@@ -1,6 +1,6 @@
 import { createHash } from 'node:crypto';
 import { BinaryReader, BinaryWriter } from '@lockstep/model';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { reportFigure } from '../../../test/support/figures.ts';
 import { isTuning } from '../src/local/settings.ts';
@@ -13,8 +13,8 @@ import { sha1 } from '../src/wire/sha1.ts';
 const bytes = fc.uint8Array().map((array) => Buffer.from(array).toString('latin1'));
 
 describe('SHA-1', () => {
-  it('is that of the platform', () => {
-    fc.assert(
+  it('is that of the platform', async () => {
+    await fc.assert(
       fc.property(fc.uint8Array({ maxLength: 300 }), (array) => {
         const text = Buffer.from(array).toString('latin1');
         expect(sha1(text)).toBe(createHash('sha1').update(array).digest('hex'));
@@ -24,9 +24,9 @@ describe('SHA-1', () => {
 });
 
 describe('integers', () => {
-  it('add as 64-bit integers do', () => {
+  it('add as 64-bit integers do', async () => {
     const int64 = fc.bigInt({ min: -(2n ** 63n), max: 2n ** 63n - 1n });
-    fc.assert(
+    await fc.assert(
       fc.property(int64, int64, (a, b) => {
         const [x, y] = [parseInteger(String(a))!, parseInteger(String(b))!];
         expect([String(x), String(y)]).toEqual([String(a), String(b)]);
@@ -84,7 +84,7 @@ describe('glob patterns', () => {
     expect(new Matcher().matches(pattern, text)).toBe(matches);
   });
 
-  it('match what a regular expression matches', () => {
+  it('match what a regular expression matches', async () => {
     const sources = { a: 'a', b: 'b', '*': '.*', '?': '.', '[^a]': '[^a]', '\\*': '\\*' };
     const parts = fc.array(fc.constantFrom(...Object.entries(sources)), { maxLength: 6 });
     const texts = fc.string({ unit: fc.constantFrom('a', 'b', '*'), maxLength: 6 });
@@ -92,7 +92,7 @@ describe('glob patterns', () => {
       const [pattern, source] = [0, 1].map((at) => row.map((part) => part[at]).join(''));
       return new Matcher().matches(pattern!, text) === new RegExp(`^${source}$`).test(text);
     });
-    fc.assert(agrees, { numRuns: 3000 });
+    await fc.assert(agrees, { numRuns: 3000 });
   });
 
   it('match nothing once their steps are used up', () => {
@@ -107,8 +107,8 @@ describe('glob patterns', () => {
 });
 
 describe('stored values', () => {
-  it('survive the checkpoint', () => {
-    fc.assert(
+  it('survive the checkpoint', async () => {
+    await fc.assert(
       fc.property(bytes, fc.option(fc.nat(), { nil: undefined }), (text, deadline) => {
         const absolute = deadline === undefined ? {} : { absolute: { wallMs: 1.8e12, deadline } };
         const value: RedisValue = { kind: 'string', text, ...absolute };

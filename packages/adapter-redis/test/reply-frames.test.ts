@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { ReplyFrames } from '../src/migration/forward/reply-frames.ts';
 
@@ -19,9 +19,9 @@ const FRAMES = [
   '(12345678901234567890123456789012345678901234567890\r\n',
 ];
 
-it('cuts replies at their ends, wherever the chunks end', () => {
+it('cuts replies at their ends, wherever the chunks end', async () => {
   const sizes = fc.array(fc.integer({ min: 1, max: 40 }), { minLength: 1 });
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(fc.constantFrom(...FRAMES)), sizes, (sent, sizes) => {
       const [bytes, frames] = [Buffer.from(sent.join('')), new ReplyFrames()];
       const found: string[] = [];

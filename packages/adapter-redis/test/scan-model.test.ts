@@ -5,7 +5,7 @@
 // - With MATCH or TYPE, it returns only those that match.
 //
 // An element may be returned twice, and a page may have any length.
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it, onTestFinished } from 'vitest';
 import { Redis } from '../../../test/support/redis.ts';
 import { rounds } from '../../../test/support/rounds.ts';
@@ -93,7 +93,7 @@ it.each(KINDS)(
     const element = (name: string, value: string) => (kind.hasValues ? `${name}=${value}` : name);
 
     await fc.assert(
-      fc.asyncProperty(scenarios(kind), async ({ size, pages, filter, forms, changes }) => {
+      fc.property(scenarios(kind), async ({ size, pages, filter, forms, changes }) => {
         const stayed = new Set(Array.from({ length: size }, (_, n) => nameOf(n)));
         const existed = new Set([...stayed].map((name) => element(name, '0')));
         await write([['FLUSHALL'], ...[...stayed].map((name) => kind.add(name, '0'))]);

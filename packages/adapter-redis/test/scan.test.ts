@@ -1,5 +1,5 @@
 import type { LiveRecord } from '@lockstep/state-machine';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { ScanIndex, scanHash } from '../src/state/scan.ts';
 import { connected } from './connected.ts';
@@ -20,9 +20,9 @@ function walk(index: ScanIndex, count: number): string[] {
 }
 
 describe('the scan index', () => {
-  it('visits every key once in an order that its history does not change', () => {
+  it('visits every key once in an order that its history does not change', async () => {
     const keys = fc.uniqueArray(fc.string(), { maxLength: 500 });
-    fc.assert(
+    await fc.assert(
       fc.property(keys, fc.uniqueArray(fc.string()), fc.integer({ min: 1, max: 50 }), (a, b, n) => {
         const plain = new ScanIndex();
         for (const key of a) add(plain, key);
@@ -38,9 +38,9 @@ describe('the scan index', () => {
     );
   });
 
-  it('is in hash order after any mix of changes and reads', () => {
+  it('is in hash order after any mix of changes and reads', async () => {
     const steps = fc.array(fc.nat(300), { maxLength: 600, size: 'max' });
-    fc.assert(
+    await fc.assert(
       fc.property(steps, (numbers) => {
         const index = new ScanIndex();
         const present = new Set<string>();

@@ -131,7 +131,7 @@ function attach(server: Server, socket: Socket, clientAuth: ClientAuth): void {
     return;
   }
   onDismissal(socket, () => session.drain());
-  socket.on('data', (chunk) => session.receive(chunk));
+  socket.on('data', (chunk: Buffer) => session.receive(chunk));
   socket.on('drain', () => session.drained());
   // A socket error is handled like any other disconnect.
   socket.on('error', () => session.close());

@@ -7,7 +7,7 @@ import {
   encodeBind,
   encodeRaiseFeatureLevel,
 } from '@lockstep/state-machine';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { rounds } from '../../../test/support/rounds.ts';
 import { adminWriteCommand } from '../src/procedures/admin-write.ts';
@@ -115,7 +115,7 @@ describe('the libraries under a bridged parent', () => {
     id: fc.constantFrom('0'.repeat(32), `${'0'.repeat(9)}${'5'.repeat(23)}`, '7'.repeat(32), ID),
   });
 
-  test('only the oldest contender holds, and it does, in any mix and order', () => {
+  test('only the oldest contender holds, and it does, in any mix and order', async () => {
     const property = fc.property(mixes, fc.array(step, { minLength: 10 }), (mix, steps) => {
       const bridge = new Bridge(SINCE.strictBridges, '');
       const queue: { library: LibraryName; path: string }[] = [];
@@ -141,7 +141,7 @@ describe('the libraries under a bridged parent', () => {
       for (const { path } of queue) bridge.delete(path);
       expect([bridge.children(), bridge.children('/far')]).toEqual([[], []]);
     });
-    fc.assert(property, { numRuns: rounds(60, 300) });
+    await fc.assert(property, { numRuns: rounds(60, 300) });
   });
 
   test.each(NAMES)('%s waits for another place, and then holds', (library) => {

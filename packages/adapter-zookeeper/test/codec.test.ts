@@ -1,5 +1,5 @@
 import { BinaryReader, decodeCommand } from '@lockstep/model';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { rounds } from '../../../test/support/rounds.ts';
 import { ZOOKEEPER_PROCEDURES } from '../src/procedures/procedures.ts';
@@ -89,26 +89,28 @@ const operation: fc.Arbitrary<readonly [number, Body]> = fc.oneof(
 );
 
 describe('requests', () => {
-  test('every change comes out of the log as it went in', () => {
-    fc.assert(fc.property(operation, ([type, write]) => check(decode(type, payload(type, write)))));
-    fc.assert(
+  test('every change comes out of the log as it went in', async () => {
+    await fc.assert(
+      fc.property(operation, ([type, write]) => check(decode(type, payload(type, write)))),
+    );
+    await fc.assert(
       fc.property(fc.tuple(path, acl, version), ([p, rows, v]) =>
         check(decode(OpCode.SetAcl, payload(OpCode.SetAcl, body.setAcl(p, rows, v)))),
       ),
     );
   });
 
-  test('so does every multi, refused parts included', () => {
-    fc.assert(
+  test('so does every multi, refused parts included', async () => {
+    await fc.assert(
       fc.property(fc.array(operation, { maxLength: 6 }), (operations) =>
         check(decode(OpCode.Multi, payload(OpCode.Multi, body.multi(...operations)))),
       ),
     );
   });
 
-  test('whatever the bytes, a request is decoded or refused, and what passes can be logged', () => {
+  test('whatever the bytes, a request is decoded or refused, and what passes can be logged', async () => {
     const types = fc.constantFrom(...Object.values(OpCode), 999);
-    fc.assert(
+    await fc.assert(
       fc.property(types, fc.uint8Array({ maxLength: 80 }), (type, bytes) =>
         check(decode(type, Buffer.from(bytes))),
       ),

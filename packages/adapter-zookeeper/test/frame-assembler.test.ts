@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { FrameAssembler } from '../src/wire/frame-assembler.ts';
 
@@ -8,9 +8,9 @@ function frame(payload: Uint8Array): Buffer {
   return Buffer.concat([head, payload]);
 }
 
-test('frames come out whole however the stream is cut', () => {
+test('frames come out whole however the stream is cut', async () => {
   const payloads = fc.array(fc.uint8Array({ maxLength: 60 }), { maxLength: 20 });
-  fc.assert(
+  await fc.assert(
     fc.property(payloads, fc.array(fc.integer({ min: 1, max: 90 })), (wanted, cuts) => {
       const stream = Buffer.concat(wanted.map(frame));
       const assembler = new FrameAssembler(1000);
@@ -30,10 +30,10 @@ test('frames come out whole however the stream is cut', () => {
   );
 });
 
-test('large frames come out whole, also when several chunks arrive before one is taken', () => {
+test('large frames come out whole, also when several chunks arrive before one is taken', async () => {
   const sizes = fc.array(fc.integer({ min: 0, max: 9000 }), { maxLength: 12 });
   const cut = fc.record({ bytes: fc.constantFrom(1, 3, 700, 1024, 5000), isRead: fc.boolean() });
-  fc.assert(
+  await fc.assert(
     fc.property(sizes, fc.array(cut, { maxLength: 40 }), (lengths, cuts) => {
       const wanted = lengths.map((length, i) => Buffer.alloc(length, `payload ${i}`));
       const stream = Buffer.concat(wanted.map(frame));

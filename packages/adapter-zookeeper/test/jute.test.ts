@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { FrameWriter, JuteError, JuteReader } from '../src/wire/jute.ts';
 
@@ -53,9 +53,9 @@ function read(reader: JuteReader, kind: Field['kind']): unknown {
 }
 
 describe('jute', () => {
-  test('reads back every record that it wrote', () => {
+  test('reads back every record that it wrote', async () => {
     const records = fc.array(fc.array(field, { maxLength: 8 }), { maxLength: 8 });
-    fc.assert(
+    await fc.assert(
       fc.property(records, (frames) => {
         const writer = new FrameWriter();
         for (const fields of frames) {

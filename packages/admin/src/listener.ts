@@ -3,6 +3,7 @@ import {
   bind,
   createHttpServer,
   holdRequest,
+  isWebSocket,
   limitBodyStall,
   observeAccess,
   type Secrets,
@@ -37,7 +38,7 @@ import { sendSnapshot } from './snapshot.ts';
 import { clusterStatus } from './status.ts';
 import { TenantCallers } from './tenants/tenant-callers.ts';
 import type { TenantCaller } from './tenants/tenant-scope.ts';
-import { AdminRequest, acceptUpgrades } from './upgrade.ts';
+import { acceptUpgrades } from './upgrade.ts';
 
 /** The response of `/locks`. */
 export interface LockTable {
@@ -86,7 +87,7 @@ export function startAdmin(
   const options = { ...given, guarded };
   const parts = { listing, callers, isStopping: () => stopping };
   const server = createHttpServer(
-    { headersTimeout: 10_000, requestTimeout: 0, IncomingMessage: AdminRequest },
+    { headersTimeout: 10_000, requestTimeout: 0, shouldUpgradeCallback: isWebSocket },
     options.credentials,
     (request, response) => {
       if (options.replica.clients) countRequest(options.replica.clients, request);

@@ -1,4 +1,4 @@
-import { IncomingMessage, type Server, ServerResponse } from 'node:http';
+import { type Server, ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';
 
 export interface Upgrade {
@@ -7,23 +7,6 @@ export interface Upgrade {
 }
 
 const upgrades = new WeakMap<ServerResponse, Upgrade>();
-const asksToUpgrade = new WeakSet<object>();
-
-/**
- * Node treats every request with an Upgrade header as an upgrade, and drops its body. Java's HTTP
- * client and `curl --http2` offer h2c that way, so only WebSocket requests count here.
- */
-export class AdminRequest extends IncomingMessage {
-  get upgrade(): boolean {
-    if (!asksToUpgrade.has(this) || this.method !== 'GET') return false;
-    return this.headers.upgrade?.toLowerCase() === 'websocket';
-  }
-
-  set upgrade(asks: boolean) {
-    if (asks) asksToUpgrade.add(this);
-    else asksToUpgrade.delete(this);
-  }
-}
 
 /**
  * Passes WebSocket requests to the server's request handler, so that they meet the same access

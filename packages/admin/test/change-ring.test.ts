@@ -1,13 +1,13 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { ChangeRing } from '../src/locks/change-ring.ts';
 
-it('returns the newest keys and owners that fit, whenever they are read', () => {
+it('returns the newest keys and owners that fit, whenever they are read', async () => {
   const text = fc
     .tuple(fc.constantFrom('a', 'b', '\xff', '\u0103'), fc.constantFrom(0, 1, 5, 20, 40, 900, 3000))
     .map(([letter, count]) => letter.repeat(count));
   const batch = fc.array(fc.record({ key: text, owner: text }), { maxLength: 30, size: 'max' });
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(batch), (batches) => {
       const ring = new ChangeRing(4, 5000);
       const kept: { key: string; owner: string }[] = [];

@@ -1,5 +1,5 @@
 // The pure parts of jobs and groups, against plain models.
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { cronTimes } from '../src/work/cron.ts';
 import { balanced, type Plan } from '../src/work/group-plan.ts';
@@ -23,7 +23,7 @@ function field(min: number, max: number) {
   return fc.oneof(fc.constant({ text: '*', has: (_: number) => true }), list);
 }
 
-it('finds the next time of a cron line as a search of the calendar does', () => {
+it('finds the next time of a cron line as a search of the calendar does', async () => {
   const fields = fc.tuple(field(0, 59), field(0, 23), field(1, 29), field(1, 12), field(0, 7));
   const times = fc.integer({ min: Date.UTC(2023, 0), max: Date.UTC(2033, 0) });
   const property = fc.property(fields, times, (all, after) => {
@@ -45,7 +45,7 @@ it('finds the next time of a cron line as a search of the calendar does', () => 
     }
     expect(cronTimes(all.map(({ text }) => text).join(' '), 'UTC')(after)).toBe(time);
   });
-  fc.assert(property, SEEDED);
+  await fc.assert(property, SEEDED);
 });
 
 it('finds the latest missed time, also when the clocks change', () => {
@@ -60,7 +60,7 @@ it('finds the latest missed time, also when the clocks change', () => {
   }
 });
 
-it('keeps the shares even with the fewest moves', () => {
+it('keeps the shares even with the fewest moves', async () => {
   const groups = fc.array(fc.subarray([...'abcdefgh'], { minLength: 1 }), { maxLength: 8 });
   const property = fc.property(fc.integer({ min: 1, max: 40 }), groups, (count, changes) => {
     let before: Plan | undefined;
@@ -81,5 +81,5 @@ it('keeps the shares even with the fewest moves', () => {
       before = plan;
     }
   });
-  fc.assert(property, SEEDED);
+  await fc.assert(property, SEEDED);
 });

@@ -58,5 +58,5 @@ async function sell({ resource, address, guarded, redis, books }: Sale): Promise
 
 for (;;) {
   const { value } = await messages.next();
-  await sell(value[0]);
+  await sell(value![0]);
 }

@@ -1,10 +1,10 @@
 import { once } from 'node:events';
 import type { ServerResponse } from 'node:http';
+import { DatabaseSync } from 'node:sqlite';
 import { Readable } from 'node:stream';
 import { text } from 'node:stream/consumers';
 import { finished, pipeline } from 'node:stream/promises';
 import type { RequestHandler } from 'express';
-import sqlite from 'node-sqlite3-wasm';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { fenceRequests, type HttpFence, MemoryFenceStore, SqlFenceStore } from '../src/index.ts';
 import { EXPRESS } from './express.ts';
@@ -12,7 +12,7 @@ import { serve, signal } from './serve.ts';
 
 /** Sales in SQLite. A sale of an unknown book passes its INSERT and fails at COMMIT. */
 async function openShop() {
-  const database = new sqlite.Database(':memory:');
+  const database = new DatabaseSync(':memory:');
   onTestFinished(() => database.close());
   database.exec(`PRAGMA foreign_keys = ON;
     CREATE TABLE books (id INT PRIMARY KEY);
@@ -20,15 +20,20 @@ async function openShop() {
     CREATE TABLE sales (book INT REFERENCES books DEFERRABLE INITIALLY DEFERRED)`);
   const store = new SqlFenceStore('sqlite', async (statement, values) => {
     await new Promise(setImmediate);
-    return database.all(statement, [...values] as never) as never;
+    return database.prepare(statement).all(...(values as never[])) as never;
   });
   await store.create();
   return {
     store,
-    sell: (book: number) => database.run('INSERT INTO sales VALUES (?)', book),
+    sell: (book: number) => database.prepare('INSERT INTO sales VALUES (?)').run(book),
     /** Waits for the transaction in progress. */
     sales: () =>
-      store.guard('sales', 1, async () => database.all('SELECT * FROM sales').map((s) => s.book)),
+      store.guard('sales', 1, async () =>
+        database
+          .prepare('SELECT * FROM sales')
+          .all()
+          .map((s) => s.book),
+      ),
   };
 }
 const UNKNOWN_BOOK = 99;

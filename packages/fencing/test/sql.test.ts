@@ -1,5 +1,5 @@
 import { join } from 'node:path';
-import sqlite from 'node-sqlite3-wasm';
+import { DatabaseSync } from 'node:sqlite';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { temporaryDirectory } from '../../../test/support/directories.ts';
 import { guardedUpdate, type Query, raiseMark, SqlFenceStore } from '../src/index.ts';
@@ -8,8 +8,9 @@ import { testFenceStore } from './suite.ts';
 
 describe('marks in SQLite', () => {
   const directory = temporaryDirectory(afterAll, 'fences-sql-');
-  const database = new sqlite.Database(join(directory, 'shop.db'));
-  const query: Query = async (text, values) => database.all(text, [...values] as never) as never;
+  const database = new DatabaseSync(join(directory, 'shop.db'));
+  const query: Query = async (text, values) =>
+    database.prepare(text).all(...(values as never[])) as never;
   const store = new SqlFenceStore('sqlite', query);
 
   beforeAll(async () => {
@@ -36,18 +37,18 @@ describe('marks in SQLite', () => {
       throw new Error('no more paper');
     };
     await expect(store.guard('printer', 1, work)).rejects.toThrow('no more paper');
-    expect(database.inTransaction).toBe(false);
-    expect(database.all('SELECT n FROM stock')).toEqual([{ n: 10 }]);
+    expect(database.isTransaction).toBe(false);
+    expect(database.prepare('SELECT n FROM stock').all()).toEqual([{ n: 10 }]);
   });
 
   it('one statement checks and writes a row', () => {
     const update = (token: number, n: number): number => {
       const row = { table: 'main.stock', set: { n }, where: { id: 'book' }, token };
       const { text, values } = guardedUpdate('sqlite', row);
-      return database.run(text, [...values] as never).changes;
+      return database.prepare(text).run(...(values as never[])).changes;
     };
     expect([update(3, 7), update(2, 9), update(3, 6)]).toEqual([1, 0, 1]);
-    expect(database.all('SELECT n, fencing_token FROM stock')).toEqual([
+    expect(database.prepare('SELECT n, fencing_token FROM stock').all()).toEqual([
       { n: 6, fencing_token: 3 },
     ]);
   });

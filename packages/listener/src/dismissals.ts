@@ -7,7 +7,7 @@ import type { Clock } from '@lockstep/model';
 /** This many clients can reconnect together. */
 const TOGETHER_MAX = 100;
 const STEP_MS = 20;
-/** 100 a second. On a slow core and Node.js 20, a handshake with a certificate takes 8 ms. */
+/** 100 a second. On a slow core, a handshake with a certificate can take 8 ms. */
 const CLIENTS_PER_STEP_MIN = 2;
 /** With the rest of a shutdown, this fits into the 30 s that the chart and the unit allow. */
 const SPREAD_MS_MAX = 20_000;

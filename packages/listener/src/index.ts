@@ -28,7 +28,7 @@ export { pauseFirmly } from './firm-pause.ts';
 export { observeTakenAddresses } from './further-addresses.ts';
 export { isMeant } from './host-name.ts';
 export { FOREIGN_ORIGIN, HttpRules, UNKNOWN_HOST } from './http-rules.ts';
-export { createHttpServer, HTTP_HEADERS_MAX } from './http-server.ts';
+export { createHttpServer, HTTP_HEADERS_MAX, isWebSocket } from './http-server.ts';
 export { closeWhenVanished } from './keep-alive.ts';
 export {
   clientOn,

@@ -12,8 +12,6 @@ interface Probes {
   readonly count: number;
 }
 
-/** Node.js 26 takes an interval and a count. Older versions always send `QUICK_PROBES`. */
-const CAN_SPACE_PROBES = Socket.prototype.setKeepAlive.length >= 4;
 const QUICK_PROBES = { intervalMs: 1000, count: 10 };
 /** An idle time up to this asks to find a vanished client soon, so it gets `QUICK_PROBES`. */
 const QUICK_IDLE_MS_MAX = 30_000;
@@ -24,12 +22,6 @@ const QUICK_IDLE_MS_MAX = 30_000;
  */
 const EARLY_PROBES: Probes = { idleMs: 30_000, intervalMs: 30_000, count: 9 };
 
-/**
- * The idle time where Node.js cannot space the probes. An early probe would then drop a client that
- * is frozen for 40 s. This is about as long as etcd and Consul bear one, and still shorter than the
- * four minutes after which some NAT gateways forget a connection.
- */
-export const KEEP_ALIVE_MS = 180_000;
 const CHECK_MS = 5000;
 /** Three checks in a row span ten seconds, as `QUICK_PROBES` do. */
 const CHECKS_MAX = 3;
@@ -50,13 +42,11 @@ const watches = new Map<Socket, Watch>();
 let timer: NodeJS.Timeout | undefined;
 
 function setProbes(socket: Socket, { idleMs, intervalMs, count }: Probes): void {
-  const setKeepAlive: (enable: boolean, ...timing: number[]) => void = socket.setKeepAlive;
-  setKeepAlive.call(socket, idleMs > 0, idleMs, intervalMs, count);
+  socket.setKeepAlive(idleMs > 0, idleMs, intervalMs, count);
 }
 
-/** Replaces the `KEEP_ALIVE_MS` of the server's connections with `EARLY_PROBES`, if Node.js can. */
+/** Gives the server's connections `EARLY_PROBES`. */
 export function probeEarly(server: Server): void {
-  if (!CAN_SPACE_PROBES) return;
   server.prependListener('connection', (socket) => {
     // An HTTP server can be handed any stream.
     if (socket instanceof Socket) setProbes(socket, EARLY_PROBES);
@@ -65,7 +55,7 @@ export function probeEarly(server: Server): void {
 
 /** As in Redis, three probes together last as long as the idle time before them. */
 function probesAfter(idleMs: number): Probes {
-  const isQuick = !CAN_SPACE_PROBES || idleMs <= QUICK_IDLE_MS_MAX;
+  const isQuick = idleMs <= QUICK_IDLE_MS_MAX;
   return isQuick ? { idleMs, ...QUICK_PROBES } : { idleMs, intervalMs: idleMs / 3, count: 3 };
 }
 
@@ -100,9 +90,8 @@ function updateIdleTime(socket: Socket, watch: Watch): void {
 
 function restartProbes(socket: Socket, idleMs: number): Probes {
   const probes = probesAfter(idleMs);
-  // Some versions of Node.js ignore a call that changes only the delay. A TLS socket also ignores
-  // `false` at first, because it does not know that its TCP socket has keep-alive.
-  socket.setKeepAlive(idleMs === 0, KEEP_ALIVE_MS);
+  // A TLS socket does not know that its TCP socket has keep-alive, so it would ignore `false`.
+  if (idleMs === 0) setProbes(socket, EARLY_PROBES);
   setProbes(socket, probes);
   return probes;
 }

@@ -7,7 +7,7 @@ import type { Credentials } from './credentials.ts';
 import { pauseFirmly } from './firm-pause.ts';
 import { acceptFor, expectedHostsOf, reportTakenAddress } from './further-addresses.ts';
 import type { OnHandshake } from './handshakes.ts';
-import { KEEP_ALIVE_MS, probeEarly } from './keep-alive.ts';
+import { probeEarly } from './keep-alive.ts';
 import { hasReadHooks, listenNow } from './node-internals.ts';
 import { secure, tlsOptions } from './secure-server.ts';
 import { removeStaleSocket, SOCKET_PATH_BYTES_MAX, socketPathOf } from './socket-file.ts';
@@ -306,7 +306,7 @@ function closeBoth(
   other.close(closed, connections);
 }
 
-const CONNECTION = { noDelay: true, keepAlive: true, keepAliveInitialDelay: KEEP_ALIVE_MS };
+const CONNECTION = { noDelay: true };
 
 function createSocketServer(
   { credentials, protocols = [], onHandshake }: ListenOptions,

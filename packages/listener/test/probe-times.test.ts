@@ -2,12 +2,9 @@ import { Socket } from 'node:net';
 import { expect, it, onTestFinished, vi } from 'vitest';
 import { closeWhenVanished } from '../src/index.ts';
 
-const canSpaceProbes =
-  Number.parseInt(process.versions.node, 10) > 26 || Socket.prototype.setKeepAlive.length > 2;
-
 it.each([
   [30, 10],
-  [33, canSpaceProbes ? 33 : 10],
+  [33, 33],
 ])('the probes after %i s of silence last %i s', (idle, lasting) => {
   const setKeepAlive = vi.spyOn(Socket.prototype, 'setKeepAlive');
   onTestFinished(() => setKeepAlive.mockRestore());

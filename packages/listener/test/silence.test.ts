@@ -1,5 +1,5 @@
 import { readFileSync } from 'node:fs';
-import { connect, Socket } from 'node:net';
+import { connect, type Socket } from 'node:net';
 import { connect as connectTls } from 'node:tls';
 import { afterAll, describe, expect, it, onTestFinished } from 'vitest';
 import { TestAuthority } from '../../../test/support/certificates.ts';
@@ -24,9 +24,6 @@ function timersAt(port: number): string[] {
 
 const authority = new TestAuthority();
 afterAll(() => authority.remove());
-
-const canSpaceProbes =
-  Number.parseInt(process.versions.node, 10) > 26 || Socket.prototype.setKeepAlive.length > 2;
 
 describe.runIf(process.platform === 'linux').each(['TCP', 'TLS'])('a silent %s client', (kind) => {
   /** Connects, and returns the seconds until the kernel's first probe. */
@@ -67,7 +64,7 @@ describe.runIf(process.platform === 'linux').each(['TCP', 'TLS'])('a silent %s c
   }
 
   it.each(['socket', 'HTTP'] as const)('is probed on a %s port', async (port) => {
-    expectAbout(await firstProbe(port), canSpaceProbes ? 30 : 180);
+    expectAbout(await firstProbe(port), 30);
   });
 
   it.each([180, 300])('is probed after %i s if its adapter asks for that', async (seconds) => {

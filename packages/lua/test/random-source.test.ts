@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { rounds } from '../../../test/support/rounds.ts';
 import {
@@ -155,10 +155,10 @@ function showValue(value: unknown): string {
 
 // Thousands of runs: slow only where the machine is busy with other suites.
 describe('whatever the source', () => {
-  it('a program gives the same inside a coroutine as outside', () => {
+  it('a program gives the same inside a coroutine as outside', async () => {
     const prelude = 'local f, t, x, y = function(...) return ... end, {1, 2, "c"}, 1, "2" ';
     let compared = 0;
-    fc.assert(
+    await fc.assert(
       fc.property(program, (source) => {
         const body = `function(...) ${prelude}${source} return x, y, t[1], f(t[2], y) end`;
         const outside = outcome(`return pcall(${body}, 5)`);
@@ -172,17 +172,17 @@ describe('whatever the source', () => {
     expect(compared).toBeGreaterThan(rounds(50, 150));
   });
 
-  it('random bytes give a syntax error or a run that ends in Lua terms', () => {
-    fc.assert(fc.property(bytes, attempt), { numRuns: rounds(150, 500) });
+  it('random bytes give a syntax error or a run that ends in Lua terms', async () => {
+    await fc.assert(fc.property(bytes, attempt), { numRuns: rounds(150, 500) });
   });
 
-  it('random words give a syntax error or a run that ends in Lua terms', () => {
-    fc.assert(fc.property(words, attempt), { numRuns: rounds(150, 500) });
+  it('random words give a syntax error or a run that ends in Lua terms', async () => {
+    await fc.assert(fc.property(words, attempt), { numRuns: rounds(150, 500) });
   });
 
-  it('random programs end in Lua terms', () => {
+  it('random programs end in Lua terms', async () => {
     const prelude = 'local f, t, x, y = function(...) return ... end, {1, 2, "c"}, 1, "2" ';
-    fc.assert(
+    await fc.assert(
       fc.property(program, (source) => attempt(prelude + source)),
       { numRuns: rounds(150, 500) },
     );

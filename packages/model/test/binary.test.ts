@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { BinaryReader, BinaryWriter } from '../src/binary.ts';
 import { readByteString, writeByteString } from '../src/bytes.ts';
@@ -31,14 +31,14 @@ describe('the binary writer', () => {
     expect(() => new BinaryWriter().varint(Infinity)).toThrow(RangeError);
   });
 
-  it('never writes again what it has handed over, and all of it reads back', () => {
+  it('never writes again what it has handed over, and all of it reads back', async () => {
     const piece = fc.record({
       number: fc.maxSafeNat(),
       bytes: fc.oneof(fc.uint8Array({ maxLength: 30 }), fc.uint8Array({ size: 'large' })),
       end: fc.constantFrom('cut', 'copy', 'take'),
     });
     const textOf = (bytes: Uint8Array) => Buffer.from(bytes).toString('latin1');
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(piece), (pieces) => {
         const writer = new BinaryWriter(1024);
         const written = pieces.map(({ number, bytes, end }) => {

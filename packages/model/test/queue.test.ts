@@ -1,12 +1,12 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { NONE, withItem, withoutFirst } from '../src/lists.ts';
 import { Queue } from '../src/queue.ts';
 
 const steps = fc.array(fc.tuple(fc.nat(12), fc.nat(9)), { maxLength: 20 });
 
-it('a queue holds what an array would, while its ring wraps and grows', () => {
-  fc.assert(
+it('a queue holds what an array would, while its ring wraps and grows', async () => {
+  await fc.assert(
     fc.property(steps, (counts) => {
       const queue = new Queue<number>();
       const array: number[] = [];

@@ -1,9 +1,9 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { JsonEntries, jsonPieces, runWhole, sortSliced } from '../src/index.ts';
 
-it('sorts as Array.sort does, keeping the order of equal items', () => {
-  fc.assert(
+it('sorts as Array.sort does, keeping the order of equal items', async () => {
+  await fc.assert(
     fc.property(fc.array(fc.nat(20), { maxLength: 700, size: 'max' }), (keys) => {
       const items = keys.map((key, at) => ({ key, at }));
       const compare = (a: { key: number }, b: { key: number }) => a.key - b.key;
@@ -25,8 +25,8 @@ it('makes a bounded number of comparisons in each step of a sort', () => {
   expect(most).toBeLessThan(500);
 });
 
-it('writes JSON as JSON.stringify does', () => {
-  fc.assert(
+it('writes JSON as JSON.stringify does', async () => {
+  await fc.assert(
     fc.property(fc.jsonValue(), fc.constantFrom('', '  '), (value, indent) => {
       expect([...jsonPieces(value, indent)].join('')).toBe(JSON.stringify(value, null, indent));
     }),

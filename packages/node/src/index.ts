@@ -1,5 +1,3 @@
-import './optimizer.ts';
-
 export { NodeError, type NodeErrorCode } from './errors.ts';
 export { type Member, type NodeStatus, openNode, type RaftNode } from './node.ts';
 export type { NodeOptions, StateMachine } from './options.ts';

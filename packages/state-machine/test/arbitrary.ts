@@ -1,5 +1,5 @@
 import { EntryKind, LeaseKind } from '@lockstep/model';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import type { Driver } from './driver.ts';
 import { command, type Step } from './toy.ts';
 

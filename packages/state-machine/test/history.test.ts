@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { rounds } from '../../../test/support/rounds.ts';
 import type { HistoryReference } from '../src/index.ts';
@@ -208,7 +208,7 @@ describe('compaction', () => {
     expect(reloaded.checkpoint).toEqual(driver.checkpoint);
   });
 
-  test('never changes what can still be read: brute force over every revision', () => {
+  test('never changes what can still be read: brute force over every revision', async () => {
     const key = fc.constantFrom('a', 'b', 'c');
     const step = fc.oneof(
       {
@@ -219,7 +219,7 @@ describe('compaction', () => {
       fc.constant<Step>({ do: 'delete-range', in: 'store', from: 'a', to: 'c' }),
       fc.integer({ min: 1, max: 30 }).map<Step>((revision) => ({ do: 'compact', at: revision })),
     );
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(step, { maxLength: 30 }), (steps) => {
         const driver = new Driver();
         const { machine } = driver;

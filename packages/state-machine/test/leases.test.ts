@@ -1,5 +1,5 @@
 import { EntryKind, LeaseKind } from '@lockstep/model';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { DeadlineEntry, DeadlineIndex } from '../src/records/deadline-index.ts';
 import { Driver } from './driver.ts';
@@ -123,12 +123,12 @@ describe('leases', () => {
 });
 
 describe('the deadline index', () => {
-  test('gives entries in order whatever was added, moved and removed', () => {
+  test('gives entries in order whatever was added, moved and removed', async () => {
     const operation = fc.record({
       entry: fc.nat(19),
       deadline: fc.oneof(fc.constant(0), fc.integer({ min: 1, max: 400 })),
     });
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(operation), fc.integer({ min: 0, max: 400 }), (operations, now) => {
         const index = new DeadlineIndex<DeadlineEntry<string>>();
         const entries = Array.from(

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { rounds } from '../../../test/support/rounds.ts';
 import { encodeCheckHash, HASH_CHECK_ENTRIES } from '../src/index.ts';
@@ -34,9 +34,9 @@ function expectSame(eager: Driver, lazy: Driver) {
 }
 
 describe('postponed rows', () => {
-  test('give the same checkpoint and hashes, whenever they are asked for', () => {
+  test('give the same checkpoint and hashes, whenever they are asked for', async () => {
     const turns = fc.array(turn, { minLength: 1, maxLength: 40, size: 'max' });
-    fc.assert(
+    await fc.assert(
       fc.property(turns, fc.integer({ min: 1, max: 40 }), (list, every) => {
         let transactions = 0;
         const [eager, lazy] = pair(() => ++transactions % every === 0);

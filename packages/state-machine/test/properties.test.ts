@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { rounds } from '../../../test/support/rounds.ts';
 import { play, turn } from './arbitrary.ts';
@@ -10,8 +10,8 @@ import { PLAIN, type Step } from './toy.ts';
 const turns = fc.array(turn, { minLength: 1, maxLength: 25 });
 
 describe('properties', () => {
-  test('a machine loaded from its checkpoint behaves as the one that wrote it', () => {
-    fc.assert(
+  test('a machine loaded from its checkpoint behaves as the one that wrote it', async () => {
+    await fc.assert(
       fc.property(turns, (list) => {
         const driver = new Driver();
         let reloaded: Driver | undefined;
@@ -45,7 +45,7 @@ describe('properties', () => {
     );
   });
 
-  test('records, tokens, expiry and queues are those of a plain reference model', () => {
+  test('records, tokens, expiry and queues are those of a plain reference model', async () => {
     const key = fc.constantFrom('a', 'b');
     const owner = fc.constantFrom('ann', 'ben', 'cat');
     const px = fc.constantFrom(5, 50, 500);
@@ -65,7 +65,7 @@ describe('properties', () => {
       fc.record({ do: fc.constant('extend'), name: key, owner, px }),
     ) as fc.Arbitrary<Step>;
     const moves = fc.array(fc.tuple(fc.constantFrom(0, 1, 5, 30, 200), step), { maxLength: 40 });
-    fc.assert(
+    await fc.assert(
       fc.property(moves, (list) => {
         const driver = new Driver();
         const model = new ReferenceModel(driver.time);
@@ -86,8 +86,8 @@ describe('properties', () => {
     );
   });
 
-  test('revisions only grow, and so do the tokens of each key', () => {
-    fc.assert(
+  test('revisions only grow, and so do the tokens of each key', async () => {
+    await fc.assert(
       fc.property(turns, (list) => {
         const driver = new Driver();
         const tokens = new Map<string, number>();

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { rounds } from '../../../test/support/rounds.ts';
 import { decodeAnchor, encodeAnchor } from '../src/wal/anchor.ts';
@@ -64,8 +64,8 @@ const plain = (value: LogRecord): unknown => ({
 describe('record format', () => {
   const encoder = new RecordEncoder();
 
-  it('decodes what it encoded, at any offset', () => {
-    fc.assert(
+  it('decodes what it encoded, at any offset', async () => {
+    await fc.assert(
       fc.property(record, fc.nat(5000), fc.nat(), fc.nat(), (value, near, segment, previousCrc) => {
         const offset = recordStart(near);
         const { bytes, crc } = encoder.encode(value, { segment, offset, previousCrc });
@@ -81,8 +81,8 @@ describe('record format', () => {
     );
   });
 
-  it('notices any flipped bit, and never takes it for a torn write', () => {
-    fc.assert(
+  it('notices any flipped bit, and never takes it for a torn write', async () => {
+    await fc.assert(
       fc.property(
         record,
         fc.nat(5000),
@@ -102,8 +102,8 @@ describe('record format', () => {
     );
   });
 
-  it('puts marks and takes them away without changing a byte', () => {
-    fc.assert(
+  it('puts marks and takes them away without changing a byte', async () => {
+    await fc.assert(
       fc.property(fc.nat(10_000), fc.nat(30_000), fc.nat(), (near, body, seed) => {
         const start = recordStart(near);
         const length = recordLength(start, body);
@@ -120,8 +120,8 @@ describe('record format', () => {
     );
   });
 
-  it('encodes headers and anchors to and fro', () => {
-    fc.assert(
+  it('encodes headers and anchors to and fro', async () => {
+    await fc.assert(
       fc.property(base, hardState, fc.nat(), fc.boolean(), (logBase, state, segment, isDamaged) => {
         const header = {
           identity: { cluster: 'fedcba9876543210', member: 7 },

@@ -1,5 +1,5 @@
 import type { Entry } from '@lockstep/raft';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { TailCache } from '../src/wal/tail-cache.ts';
 
@@ -8,7 +8,7 @@ const BYTES_MAX = 2000;
 const shown = (entries: readonly Entry[] | undefined) =>
   entries?.map(({ data, ...head }) => ({ ...head, data: Buffer.from(data).toString('hex') }));
 
-it('returns the same entries, whether or not their bytes have moved into its ring', () => {
+it('returns the same entries, whether or not their bytes have moved into its ring', async () => {
   const step = fc.record({
     action: fc.constantFrom('push', 'push', 'push', 'push', 'cut', 'drop'),
     length: fc.oneof(fc.nat(300), fc.nat(700), fc.constantFrom(0, BYTES_MAX + 1)),
@@ -34,5 +34,5 @@ it('returns the same entries, whether or not their bytes have moved into its rin
     // Compared last, because a page must also outlast later writes to the ring.
     expect(pages[0]!.map(shown)).toEqual(pages[1]!.map(shown));
   });
-  fc.assert(property, { numRuns: 100 });
+  await fc.assert(property, { numRuns: 100 });
 });

@@ -5,7 +5,7 @@ import {
   QUOTA_OPTION,
   TENANT_FULL,
 } from '@lockstep/state-machine';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { defaultPrefixes, encodeChange, tenantsOf } from '../src/index.ts';
 import { addTenant, changeTenant, removeTenant } from '../src/testing/index.ts';
@@ -62,7 +62,7 @@ const commands = fc.array(fc.tuple(fc.nat(2), fc.array(step, { maxLength: 4 })),
 });
 
 it('usage equals a recount and a restart after any commands', async () => {
-  const property = fc.asyncProperty(commands, async (list) => {
+  const property = fc.property(commands, async (list) => {
     const { replica, state, clock, run, reloaded } = await openWorld();
     const [a, b] = [await addTenant(replica, 'a'), await addTenant(replica, 'b')];
     for (const [at, [who, steps]] of list.entries()) {

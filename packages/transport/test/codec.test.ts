@@ -1,5 +1,5 @@
 import { BinaryFormatError, utf8Bytes } from '@lockstep/model';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { rounds } from '../../../test/support/rounds.ts';
 import { decodeFrame, encodeFrame, type PeerMessage } from '../src/index.ts';
@@ -134,8 +134,8 @@ describe('a peer frame', () => {
     expect(message).toEqual({ kind: 'state-hash', index: 7, hash: '' });
   });
 
-  it('throws nothing but BinaryFormatError on random bytes', () => {
-    fc.assert(
+  it('throws nothing but BinaryFormatError on random bytes', async () => {
+    await fc.assert(
       fc.property(fc.uint8Array({ maxLength: 200 }), (bytes) => {
         decodes(bytes);
         decodes(Uint8Array.from([1, ...bytes]));

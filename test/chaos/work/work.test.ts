@@ -3,7 +3,7 @@ import type { ChildProcess } from 'node:child_process';
 import { once } from 'node:events';
 import { join } from 'node:path';
 import { connect } from '@lockstep/client';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it, onTestFinished } from 'vitest';
 import * as database from '../../../packages/fencing/examples/postgresql.ts';
 import { FaultyCluster } from '../../support/faulty-cluster.ts';
@@ -86,7 +86,7 @@ it.runIf(isLong)('keeps one holder, and runs each time once', { timeout: 1_800_0
     ...[away('kill', 1), away('freeze', 1), away('kill', 3), away('freeze', 2)],
   ];
   const draws = fc.tuple(fc.noBias(fc.nat(faults.length - 1)), fc.noBias(fc.nat(3)));
-  for (const [fault, at] of fc.sample(draws, { seed: 1, numRuns: FAULTS })) {
+  for (const [fault, at] of await fc.sample(draws, { seed: 1, numRuns: FAULTS })) {
     expect(instances.map(({ exitCode }) => exitCode)).toEqual([null, null, null, null]);
     await faults[fault]!(at);
     await pass(700);

@@ -1,7 +1,7 @@
 // Measures the Locks page in Chromium with 100,000 locks and 1,000 lock events a second. In a
 // built clone:
 //
-//   node --import tsx test/interop/console/responsiveness.ts
+//   node test/interop/console/responsiveness.ts
 import { Cluster } from '../../support/cluster.ts';
 import { Redis } from '../../support/redis.ts';
 import { pass } from '../../support/until.ts';

@@ -1,7 +1,7 @@
 // Takes screenshots of every page and state, light and dark, wide and narrow. The README shows
 // lock-wide-light.png, converted to lossless WebP. In a built clone:
 //
-//   node --import tsx test/interop/console/screenshots.ts [DIRECTORY]
+//   node test/interop/console/screenshots.ts [DIRECTORY]
 import { join } from 'node:path';
 import { Cluster } from '../../support/cluster.ts';
 import { pass } from '../../support/until.ts';

@@ -85,7 +85,7 @@ export function testBankExample(parent: string): void {
   it('has types for require and import, and one copy of each class', async () => {
     for (const file of ['typed.cts', 'typed.mts']) writeFileSync(join(project, file), TYPED);
     const types = ['--types', 'node', '--typeRoots', join(ROOT, 'node_modules/@types')];
-    const options = ['--strict', '--noEmit', '--module', 'node16', '--target', 'es2023', ...types];
+    const options = ['--strict', '--noEmit', '--module', 'node16', '--target', 'esnext', ...types];
     await run(project, join(ROOT, 'node_modules/.bin/tsc'), ...options, 'typed.cts', 'typed.mts');
     const program = `for (const name of ['@lockstep/client', '@lockstep/fencing']) {
       const required = require(name).UnknownOutcomeError;

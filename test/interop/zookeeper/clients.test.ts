@@ -28,7 +28,7 @@ const program = (name: string): string =>
 const NODE_PROGRAM: ClientProgram = {
   library: 'node-zookeeper-client',
   installed: process.execPath,
-  command: [process.execPath, '--import', 'tsx', program('node-program.ts')],
+  command: [process.execPath, program('node-program.ts')],
 };
 const PROGRAMS: readonly (ClientProgram & { readonly hasNoLock?: true })[] = [
   {

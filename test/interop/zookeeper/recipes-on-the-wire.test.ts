@@ -99,7 +99,7 @@ const PROGRAMS: readonly [library: string, command: string[], recipes: Recipes][
   ],
   [
     'node-zookeeper-client',
-    [process.execPath, '--import', 'tsx', file('./clients/node-program.ts')],
+    [process.execPath, file('./clients/node-program.ts')],
     { lock: [/ \/lock/, /ephemeral sequential/] },
   ],
 ];

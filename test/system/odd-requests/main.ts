@@ -1,4 +1,4 @@
-// node --import tsx test/system/odd-requests/main.ts [--minutes 30] [--seed N] [--server MAIN.js]
+// node test/system/odd-requests/main.ts [--minutes 30] [--seed N] [--server MAIN.js]
 import { parseArgs } from 'node:util';
 import { type Counts, runRound } from './round.ts';
 

@@ -1,5 +1,5 @@
 // Writes golden/*.staged.br:
-//   npx tsx test/system/stored-logs/generate-staged.ts
+//   node test/system/stored-logs/generate-staged.ts
 // Most of these entries need a fault at the right moment, or another server, which the workload
 // lacks. So they are put together here, and each release's own build only applies them.
 import { BinaryWriter, decodeEntry, EntryKind, encodeEntry, LeaseKind } from '@lockstep/model';

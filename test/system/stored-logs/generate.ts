@@ -1,5 +1,5 @@
 // Writes golden/VERSION.* with that release's own build:
-//   npx tsx test/system/stored-logs/generate.ts VERSION
+//   node test/system/stored-logs/generate.ts VERSION
 // Run it for each new release, and for an old one after you extend the workload.
 import { execFileSync } from 'node:child_process';
 import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs';

@@ -1,5 +1,5 @@
 // Writes golden/VERSION.* with that release's own build:
-//   npx tsx test/system/stored-releases/generate.ts VERSION
+//   node test/system/stored-releases/generate.ts VERSION
 // Run it once for each new release. Never regenerate the files of an older one.
 import { execFileSync } from 'node:child_process';
 import { readFileSync, writeFileSync } from 'node:fs';

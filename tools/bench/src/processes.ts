@@ -271,12 +271,7 @@ export async function startFloor(port: number): Promise<Servers> {
   const group = new ServerGroup();
   const script = fileURLToPath(new URL('./headline/floor.ts', import.meta.url));
   for (const ports of [[port + 1], [port + 2], [port, port + 1, port + 2]]) {
-    group.start(process.execPath, [
-      '--import',
-      import.meta.resolve('tsx'),
-      script,
-      ...ports.map(String),
-    ]);
+    group.start(process.execPath, [script, ...ports.map(String)]);
     await waitForPort(ports[0]!);
   }
   return { name: 'floor', ports: [port], ...controlsOf(group) };

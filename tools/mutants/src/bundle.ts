@@ -74,7 +74,6 @@ async function bundleEdited(
     bundle: true,
     platform: 'node',
     format: 'esm',
-    target: 'node20',
     conditions: ['@lockstep/source'],
     plugins: [foreignPackages, editing],
     logLevel: 'silent',

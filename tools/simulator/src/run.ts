@@ -1,4 +1,3 @@
-import '@lockstep/replica/optimizer';
 import { SimCluster } from './cluster.ts';
 import type { Defects } from './defects.ts';
 import type { Fault } from './faults/fault.ts';

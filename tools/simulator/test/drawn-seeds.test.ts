@@ -14,10 +14,8 @@ async function firstRun(seed: number): Promise<RunResult> {
 
 describe('a simulated cluster', () => {
   for (let seed = 1; seed <= SEEDS; seed++) {
-    it(`keeps every promise under the faults of seed ${seed}`, async ({ task }) => {
-      const { violation, digest } = await firstRun(seed);
-      // CI compares it between versions of Node.js.
-      Object.assign(task.meta, { digest });
+    it(`keeps every promise under the faults of seed ${seed}`, async () => {
+      const { violation } = await firstRun(seed);
       expect(violation, `npm run simulate -- --seed ${seed} --verbose`).toBe(undefined);
     });
   }

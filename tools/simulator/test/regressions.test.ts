@@ -9,11 +9,9 @@ describe('a run that once broke a promise', () => {
   for (const name of readdirSync(FOLDER).sort()) {
     if (!name.endsWith('.json')) continue;
     const replay = readReplay(`${FOLDER}/${name}`);
-    it(`keeps it now: ${name}, ${replay.note}`, async ({ task }) => {
+    it(`keeps it now: ${name}, ${replay.note}`, async () => {
       const result = await simulate(optionsOf(replay));
-      const { violation, digest } = result;
-      // CI compares it between versions of Node.js.
-      Object.assign(task.meta, { digest });
+      const { violation } = result;
       const command = `npm run simulate -- --replay tools/simulator/regressions/${name} --verbose`;
       expect(violation, command).toBe(undefined);
       expect(replay.reaches?.length, 'the file must name a probe in `reaches`').toBeGreaterThan(0);

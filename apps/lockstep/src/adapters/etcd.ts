@@ -4,13 +4,11 @@ import {
   isEtcdAuthEnabled,
   parseTokenOption,
 } from '@lockstep/adapter-etcd';
-import { LockstepError } from '@lockstep/model';
 import type { OpenAdapter, RequestMeter } from '@lockstep/replica';
 import { nodeClock } from '../member/node-ports.ts';
 import { parseDuration } from '../settings/option-value.ts';
 import { followFiles, type SettingsLog } from '../settings/secret-file.ts';
 import { listenAddressesOf } from '../settings/security.ts';
-import type { Settings } from '../settings/settings.ts';
 import { etcdPortOf } from './etcd-address.ts';
 import { otherProtocolsOf } from './etcd-snapshots.ts';
 import { allowedHostsOf } from './host-names.ts';
@@ -28,7 +26,6 @@ export const etcd: Registration = {
   ],
   requiresAuthentication: (_settings, state) => state !== undefined && isEtcdAuthEnabled(state),
   prepare({ settings, meter, log }) {
-    checkGrpcServer(settings);
     const jwt = followTokenKeys(settings['auth-token'], log);
     const isByCount =
       settings['auto-compaction-mode'] === 'revision' &&
@@ -40,16 +37,6 @@ export const etcd: Registration = {
     };
   },
 };
-
-/** Throws INVALID_OPTION. */
-function checkGrpcServer(settings: Settings): void {
-  const isUsed = settings['etcd-grpc'] === 'grpc-js' && settings['listen-etcd'] !== 'none';
-  if (!isUsed || Number.parseInt(process.versions.node, 10) >= 22) return;
-  const why =
-    `malformed HTTP/2 frames can crash it on Node.js ${process.version}; ` +
-    'remove the setting, or use Node.js 22 or later';
-  throw new LockstepError('INVALID_OPTION', '--etcd-grpc', "'grpc-js'", why);
-}
 
 type Jwt = ReturnType<typeof parseTokenOption>;
 

@@ -39,5 +39,4 @@ async function watch(): Promise<void> {
   }
 }
 
-// No top-level await: with it, V8 11 can abort the process if this thread is ended as it starts.
-void watch();
+await watch();

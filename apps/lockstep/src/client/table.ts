@@ -1,6 +1,7 @@
 // The one table renderer. It escapes every cell, so callers pass clients' text as it is.
+
+import { styleText } from 'node:util';
 import { printable } from '@lockstep/model';
-import colors from 'picocolors';
 import stringWidth from 'string-width';
 
 export type Cell = string | { readonly text: string; readonly color: 'red' | 'green' | 'yellow' };
@@ -115,7 +116,7 @@ const PLAIN_ASCII = /^[ -~]*$/;
 function measure(cell: Cell): Measured {
   if (typeof cell !== 'string') {
     const { shown, width } = measure(cell.text);
-    return { shown: colors[cell.color](shown), width };
+    return { shown: styleText(cell.color, shown), width };
   }
   if (PLAIN_ASCII.test(cell)) return { shown: cell, width: cell.length };
   const shown = printable(cell);

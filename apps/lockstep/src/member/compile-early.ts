@@ -14,19 +14,8 @@ const EARLY_MAGLEV: readonly string[] = [
  */
 const FREE_FINISHED_JOBS = '--no-maglev-destroy-on-background';
 
-/** By V8 version, because the flags differ and V8 prints an error for an unknown one. */
-const FLAGS: Readonly<Record<string, readonly string[]>> = {
-  // Node.js 20
-  '11.3': ['--interrupt-budget=8000'],
-  // Node.js 22
-  '12.4': ['--invocation-count-for-turbofan=400', '--minimum-invocations-after-ic-update=100'],
-  // Node.js 24
-  '13.6': [...EARLY_MAGLEV, FREE_FINISHED_JOBS],
-  // Node.js 26
-  '14.6': [...EARLY_MAGLEV, FREE_FINISHED_JOBS],
-};
-
-const flagsHere = (): readonly string[] => FLAGS[process.versions.v8.split('.', 2).join('.')] ?? [];
+/** V8 prints an error for an unknown flag, and a later Node.js may have other ones. */
+const HAS_THESE_FLAGS = process.versions.v8.startsWith('14.');
 
 /**
  * V8 optimizes a function after a few thousand calls. With few clients, much of a member's code
@@ -34,7 +23,8 @@ const flagsHere = (): readonly string[] => FLAGS[process.versions.v8.split('.', 
  * lowers the threshold to about an eighth.
  */
 export function compileEarly(): void {
-  for (const flag of flagsHere()) setFlagsFromString(flag);
+  if (!HAS_THESE_FLAGS) return;
+  for (const flag of [...EARLY_MAGLEV, FREE_FINISHED_JOBS]) setFlagsFromString(flag);
 }
 
 /**
@@ -42,6 +32,5 @@ export function compileEarly(): void {
  * cost, which delays the command where no core is idle. Longer runs still reach that tier.
  */
 export function deferTopTier(): void {
-  const hasMaglev = EARLY_MAGLEV.every((flag) => flagsHere().includes(flag));
-  if (hasMaglev) setFlagsFromString('--invocation-count-for-turbofan=100000');
+  if (HAS_THESE_FLAGS) setFlagsFromString('--invocation-count-for-turbofan=100000');
 }

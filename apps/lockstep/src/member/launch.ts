@@ -8,13 +8,11 @@ import { restrictUmask } from './umask.ts';
 /** The exit code of any fatal error in a member. */
 const EXIT_FATAL = 70;
 
-type Execve = (file: string, args: readonly string[], env: NodeJS.ProcessEnv) => never;
-
 /**
  * Runs the program `main` with a heap that fits the machine. V8 fixes a heap's limit when it
- * creates the heap, so a larger one takes a new Node: by `execve` where Node has it (22.15 and
- * later) and it would close no inherited descriptor, otherwise in a worker thread. Either way the
- * process and its id stay the same. A small member also uses `execve` to set up its allocator.
+ * creates the heap, so a larger one takes a new Node: by `execve`, or in a worker thread on
+ * Windows and where `execve` would close an inherited descriptor. Either way the process and its id
+ * stay the same. A small member also uses `execve` to set up its allocator.
  */
 export async function launchMember(main: URL): Promise<void> {
   const facts = readMemoryFacts();
@@ -23,12 +21,11 @@ export async function launchMember(main: URL): Promise<void> {
   const bytes = mayMove ? largerHeapBytes(facts) : undefined;
   const mebibytes = bytes && Math.floor(bytes / MIB);
   const allocator = mayMove ? allocatorVariables(facts, process.env) : undefined;
-  const { execve } = process as { execve?: Execve };
-  const canExecute = execve !== undefined && process.platform !== 'win32';
-  if ((mebibytes || allocator) && canExecute && !wouldExecveCloseFiles()) {
+  if ((mebibytes || allocator) && process.platform !== 'win32' && !wouldExecveCloseFiles()) {
     const { execPath, execArgv, argv, env } = process;
     const heap = mebibytes ? [`--max-old-space-size=${mebibytes}`] : [];
-    execve(execPath, [execPath, ...heap, ...execArgv, ...argv.slice(1)], { ...env, ...allocator });
+    const words = [execPath, ...heap, ...execArgv, ...argv.slice(1)];
+    process.execve!(execPath, words, { ...env, ...allocator });
   }
   if (mebibytes) runInWorker(main, mebibytes);
   else await import(main.href);

@@ -30,7 +30,7 @@ export interface MemoryFacts {
 }
 
 export function readMemoryFacts(): MemoryFacts {
-  // Without a cgroup limit this is undefined, 0 or 2^64, depending on Node's version.
+  // Without a cgroup limit this is 0 or 2^64.
   const totalBytes = Math.min(
     totalmem(),
     process.constrainedMemory() || totalmem(),

@@ -288,7 +288,7 @@ export class HttpFront implements CallHost {
 const socketOf = (stream: Socket | Relay): Socket =>
   stream instanceof Relay ? stream.socket : stream;
 
-/** A missing header proves nothing: before version 26, Node.js drops those beyond its limit. */
-const mayHaveBody = ({ headers }: IncomingMessage): boolean => headers['content-length'] !== '0';
+const mayHaveBody = ({ headers }: IncomingMessage): boolean =>
+  'transfer-encoding' in headers || Number(headers['content-length']) > 0;
 
 const isTxn = ({ path }: Call): boolean => path === '/v1/txn';

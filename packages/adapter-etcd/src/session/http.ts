@@ -5,6 +5,7 @@ import {
   HTTP_HEADERS_MAX,
   HttpRules,
   holdRequest,
+  isWebSocket,
   openResponsesOf,
   refuseInTurn,
   UNKNOWN_HOST,
@@ -38,6 +39,9 @@ const LIMITS = {
 /** The base URL for targets without a host. */
 const ORIGIN = 'http://localhost';
 
+const isGatewaySocket = (request: IncomingMessage): boolean =>
+  isWebSocket(request) && request.url!.startsWith('/v3');
+
 /** The plain HTTP side of the client port: the JSON gateway (if there is one), health, version and
  * metrics. */
 export function createHttpServer(
@@ -46,7 +50,8 @@ export function createHttpServer(
   metrics: MetricsSource | undefined,
 ): Server {
   const rules = new HttpRules(server.settings);
-  const http = createServer(LIMITS, (request, response) => {
+  const options = { ...LIMITS, shouldUpgradeCallback: gateway ? isGatewaySocket : () => false };
+  const http = createServer(options, (request, response) => {
     holdRequest(request, response);
     // The metrics port skips this check, since collectors connect by address.
     if (gateway !== undefined && !rules.knowsHost(request)) {

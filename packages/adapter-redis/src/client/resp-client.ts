@@ -54,7 +54,7 @@ export class RespClient {
     this.#encoding = encoding;
     this.#parser = new RespParser(encoding);
     let failure: Error | undefined;
-    socket.on('data', (chunk) => this.#receive(chunk));
+    socket.on('data', (chunk: Buffer) => this.#receive(chunk));
     socket.on('error', (error) => {
       failure = error;
     });

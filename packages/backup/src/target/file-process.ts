@@ -5,12 +5,6 @@
 import { type ChildProcess, fork } from 'node:child_process';
 import { withinMs } from './waiting.ts';
 
-/** The second turns off a pass of the optimizer that generates wrong code in Node.js 20. */
-const NODE_FLAGS = [
-  '--max-semi-space-size=1',
-  ...(process.versions.v8.startsWith('11.') ? ['--no-turbo-move-optimization'] : []),
-];
-
 export interface FolderEntry {
   readonly name: string;
   readonly isFolder: boolean;
@@ -108,7 +102,7 @@ export class FileProcess {
     if (this.#alive.size >= CHILDREN_MAX) throw this.#hung();
     try {
       this.#child = fork(SCRIPT, this.#flags, {
-        execArgv: NODE_FLAGS,
+        execArgv: ['--max-semi-space-size=1'],
         env: { ...process.env, NODE_OPTIONS: undefined, NODE_EXTRA_CA_CERTS: undefined },
         serialization: 'advanced',
         stdio: ['ignore', 'ignore', 'ignore', 'ipc'],

@@ -1,4 +1,5 @@
-// HTTPS_PROXY and NO_PROXY, which neither the S3 client nor Node.js 20 reads.
+// HTTPS_PROXY and NO_PROXY, which the S3 client does not read. The `proxyEnv` of Node.js's agent
+// would ignore a proxy without a scheme, ranges such as 10.0.0.0/8, and a host's subdomains.
 import { once } from 'node:events';
 import type { ClientRequest } from 'node:http';
 import { BlockList, isIP, type Socket } from 'node:net';

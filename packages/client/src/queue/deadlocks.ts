@@ -7,7 +7,6 @@ import type { Claim } from './claim.ts';
 
 const CHECK_MS = 1000;
 const STEPS_SHOWN = 8;
-const IS_TRACKING_COSTLY = Number.parseInt(process.versions.node, 10) < 24;
 
 interface Wait {
   readonly lock: string;
@@ -23,17 +22,13 @@ interface Wait {
 type Holders = Map<string, Map<Scope, Wait>>;
 
 const enclosing = new AsyncLocalStorage<readonly Scope[]>();
-const open = new Set<Scope>();
 const waits = new Set<Wait>();
 let checks: NodeJS.Timeout | undefined;
 
 const lockOf = (cluster: string, name: string): string => `${cluster} ${name}`;
 const heldNow = (scopes: readonly Scope[] = []): Scope[] => scopes.filter((one) => one.isHeld());
 
-/**
- * A hold whose work is running. Before Node.js 24, an enabled AsyncLocalStorage slows every `await`
- * in the process, so it is disabled whenever no scope is open.
- */
+/** A hold whose work is running. */
 export class Scope {
   readonly cluster: string;
   readonly claim: Claim;
@@ -46,14 +41,7 @@ export class Scope {
   }
 
   run<T>(work: () => T): T {
-    // A leader's work may last as long as its process.
-    if (IS_TRACKING_COSTLY && this.claim.kind === 'election') return work();
-    open.add(this);
     return enclosing.run([...heldNow(enclosing.getStore()), this], work);
-  }
-
-  close(): void {
-    if (open.delete(this) && open.size === 0) enclosing.disable();
   }
 }
 

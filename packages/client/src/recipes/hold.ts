@@ -120,7 +120,6 @@ export class KeyHold implements Hold {
       throw name === 'AbortError' && isOurs ? cause : error;
     } finally {
       await this.release();
-      scope.close();
     }
     this.#assertLasted();
     return result;

@@ -53,21 +53,15 @@ function matcherOf(line: string): (wall: number) => number {
 /** By how much the zone's clocks are ahead of UTC at a time. */
 function offsetsOf(timeZone: string): (time: number) => number {
   // Abbreviations such as IST and CST each stand for several zones.
-  const isNamed = timeZone === 'UTC' || timeZone.includes('/');
-  let format: Intl.DateTimeFormat | undefined;
+  const isNamed = /^(UTC|\w+\/[\w/+-]+)$/.test(timeZone);
+  const offsetAt = (time: number): number =>
+    Temporal.Instant.fromEpochMilliseconds(time).toZonedDateTimeISO(timeZone).offsetNanoseconds /
+    1e6;
   try {
-    format = new Intl.DateTimeFormat('en-US', { timeZone, timeZoneName: 'longOffset' });
+    offsetAt(0);
+    if (isNamed) return offsetAt;
   } catch {}
-  if (format === undefined || !isNamed) {
-    throw new RangeError(
-      `timeZone must be like 'Europe/Berlin' or 'UTC', not ${inspect(timeZone)}`,
-    );
-  }
-  return (time) => {
-    const [, sign = '+', hours = 0, minutes = 0] =
-      /([+-])(\d+):(\d+)/.exec(format.format(time)) ?? [];
-    return Number(`${sign}60000`) * (Number(hours) * 60 + Number(minutes));
-  };
+  throw new RangeError(`timeZone must be like 'Europe/Berlin' or 'UTC', not ${inspect(timeZone)}`);
 }
 
 /**

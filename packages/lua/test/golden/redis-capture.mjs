@@ -1,5 +1,5 @@
 // Runs every case of a file with a Redis server and prints what it gives.
-// Usage: node --import tsx redis-capture.mjs PORT cases.lua > cases.txt
+// Usage: node redis-capture.mjs PORT cases.lua > cases.txt
 import { readFileSync } from 'node:fs';
 import { RawClient } from '../../../../test/support/redis.ts';
 

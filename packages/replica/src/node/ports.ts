@@ -1,5 +1,4 @@
 // Programs that embed a member get its clock here.
-import './optimizer.ts';
 import { randomFillSync } from 'node:crypto';
 import { performance } from 'node:perf_hooks';
 import type { Clock, Random, Scheduler, Timer } from '@lockstep/model';

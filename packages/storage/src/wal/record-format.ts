@@ -171,9 +171,7 @@ function lengthCheck(length: number): number {
 }
 
 const SEED_BYTES = 12;
-/** Not a DataView: in optimized code, Node.js 24 can refuse one as an argument. */
-const seed = new Uint8Array(SEED_BYTES);
-const seedWords = new DataView(seed.buffer);
+const seed = new DataView(new ArrayBuffer(SEED_BYTES));
 
 function putSeed(words: DataView, at: number, segment: number, crc: number, length: number): void {
   words.setUint32(at, segment, true);
@@ -183,7 +181,7 @@ function putSeed(words: DataView, at: number, segment: number, crc: number, leng
 
 /** Covers the segment number, the previous checksum, the length and the bytes as stored. */
 function recordCrc(record: Uint8Array, segment: number, previousCrc: number): number {
-  putSeed(seedWords, 0, segment, previousCrc, record.length);
+  putSeed(seed, 0, segment, previousCrc, record.length);
   return crc32(record.subarray(RECORD_HEAD_BYTES), crc32(seed));
 }
 

@@ -49,7 +49,7 @@ export class GrpcConnection {
   constructor(port: number) {
     this.#headers = new HeaderEncoder(`127.0.0.1:${port}`);
     this.#socket = connect(port, '127.0.0.1').setNoDelay(true);
-    this.#socket.on('data', (chunk) => this.#receive(chunk));
+    this.#socket.on('data', (chunk: Buffer) => this.#receive(chunk));
     this.#socket.on('error', () => undefined);
     this.#socket.on('close', () => this.#end());
     const settings = Buffer.alloc(6);

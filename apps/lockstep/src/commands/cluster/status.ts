@@ -1,8 +1,8 @@
+import { styleText } from 'node:util';
 import type { ForwardingView } from '@lockstep/adapter-redis';
 import type { ClusterStatus, MemberStatus } from '@lockstep/admin';
 import { formatBytes, printable } from '@lockstep/model';
 import { lookupAs } from '@lockstep/transport';
-import colors from 'picocolors';
 import { askAny, askOne, askStatus } from '../../client/admin-client.ts';
 import type { AdminFailure } from '../../client/admin-failure.ts';
 import { forTerminal, printJson } from '../../client/output.ts';
@@ -108,7 +108,7 @@ function spaceLine({ memoryBytes = 0, memoryLimitBytes, outOfSpace }: MemberStat
   const line = `memory for data: ${formatBytes(memoryBytes)}${limit}`;
   if (!outOfSpace) return line;
   const cause = memoryLimitBytes && memoryBytes >= memoryLimitBytes ? 'memory limit' : 'quota';
-  return `${line}; ${colors.red(`${cause} reached, writes that add data are refused`)}`;
+  return `${line}; ${styleText('red', `${cause} reached, writes that add data are refused`)}`;
 }
 
 function statusRow(row: MemberStatus, version: string, part: string): Cell[] {

@@ -87,42 +87,32 @@ export function parseJson(text: string, valuesMax: number): unknown {
       );
     }
   }
-  // Parse the original first, so that a syntax error quotes the client's own text.
-  const value: unknown = JSON.parse(text);
-  return MAY_ROUND.test(text) ? JSON.parse(wrapNumbers(text)) : value;
+  // A reviver is several times slower, and recurses.
+  if (!MAY_ROUND.test(text)) return JSON.parse(text);
+  try {
+    return JSON.parse(text, keepDigits);
+  } catch (error) {
+    throw error instanceof RangeError
+      ? new JsonFormatError('a request is nested too deeply')
+      : error;
+  }
 }
 
 const MAY_ROUND = /[:,[]\s*-?(\d{16}|\d+[.eE])/;
-const EXACT = /^-?\d{1,15}$/;
-/** The only key of a wrapped number. JSON.parse of Node.js 20 does not give a number's source. */
-const WRAPPED = '#number';
 
-function wrapNumbers(text: string): string {
-  const tokens = /"|-?(?:0|[1-9]\d*)(?:\.\d+)?(?:[eE][+-]?\d+)?/g;
-  let result = '';
-  let copied = 0;
-  for (let found = tokens.exec(text); found !== null; found = tokens.exec(text)) {
-    const [token] = found;
-    if (token === '"') tokens.lastIndex = endOfString(text, tokens.lastIndex);
-    else if (!EXACT.test(token)) {
-      result += `${text.slice(copied, found.index)}{"${WRAPPED}":"${token}"}`;
-      copied = tokens.lastIndex;
-    }
+class WrittenNumber {
+  readonly text: string;
+
+  constructor(text: string) {
+    this.text = text;
   }
-  return result + text.slice(copied);
 }
 
-function endOfString(text: string, start: number): number {
-  let at = start;
-  while (at < text.length && text.charCodeAt(at) !== QUOTE) {
-    at += text.charCodeAt(at) === BACKSLASH ? 2 : 1;
-  }
-  return at + 1;
-}
+const keepDigits = (_key: string, value: unknown, context?: { source: string }): unknown =>
+  typeof value === 'number' ? new WrittenNumber(context!.source) : value;
 
 /** The digits of a value of `parseJson` that was a number; undefined for any other value. */
 export function numberText(value: unknown): string | undefined {
   if (typeof value === 'number') return String(value);
-  const text = (value as Record<string, unknown> | null | undefined)?.[WRAPPED];
-  return typeof text === 'string' ? text : undefined;
+  return value instanceof WrittenNumber ? value.text : undefined;
 }

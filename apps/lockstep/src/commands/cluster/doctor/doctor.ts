@@ -1,14 +1,14 @@
 // `lockstep doctor` queries every reachable member. `diagnosis.ts` evaluates the responses.
+
+import { styleText } from 'node:util';
 import type { ClusterStatus } from '@lockstep/admin';
 import type { Alarm, ClusterView } from '@lockstep/admin/api';
 import { printable } from '@lockstep/model';
-import colors from 'picocolors';
 import { askOne } from '../../../client/admin-client.ts';
 import { type AdminFailure, wrongPort } from '../../../client/admin-failure.ts';
 import { printJson } from '../../../client/output.ts';
 import { suggested } from '../../../client/suggested-command.ts';
 import { EXIT_CODES } from '../../../exit-code.ts';
-import { isOutdatedNode, outdatedNodeText } from '../../../member/outdated-node.ts';
 import { diagnose, type Observation } from './diagnosis.ts';
 import { bridgeFindings } from './findings/bridge.ts';
 import { withLargestPrefixes } from './findings/quota.ts';
@@ -49,7 +49,8 @@ export async function runDoctor({ admin, guessed, json, dataDir }: DoctorOptions
   const health = findings[0]?.level ?? 'ok';
   const hints = (bridges.hints ?? []).map(({ text, command }) => `${text}: ${suggested(command)}`);
   const remarks = doubts.map(({ reason, remedy }) => `${reason} ${remedy}`);
-  const notes = [...notesOn(observations), ...remarks, ...hints];
+  // Notes do not change the exit code.
+  const notes = [...remarks, ...hints];
   if (json) {
     printJson({ health, checked, findings, notes, ...(!bridges.complete && { partial: true }) });
   } else {
@@ -74,20 +75,10 @@ function mayBeIntended({ id }: Alarm, observations: readonly Observation[]): boo
   return id === 'local-address' && observations.every(({ status }) => status?.members.length === 1);
 }
 
-/** Notes do not change the exit code. */
-function notesOn(observations: readonly Observation[]): string[] {
-  const notes = observations
-    .flatMap(({ status }) => status?.self ?? [])
-    .flatMap(({ name, nodeVersion = '' }) =>
-      isOutdatedNode(nodeVersion) ? outdatedNodeText(name, nodeVersion) : [],
-    );
-  return [...new Set(notes)].sort();
-}
-
 const count = (n: number, noun: string): string => `${n} ${noun}${n === 1 ? '' : 's'}`;
 
 function describe({ id, level, reason, remedy, command }: Alarm): string {
-  const label = level === 'error' ? colors.red('error  ') : colors.yellow('warning');
+  const label = level === 'error' ? styleText('red', 'error  ') : styleText('yellow', 'warning');
   const lines = [`${reason} [${id}]`, remedy, `$ ${command}`].map(printable);
   return `${label}  ${lines.join('\n         ')}\n`;
 }

@@ -4,8 +4,8 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
+import { styleText } from 'node:util';
 import { LockstepError } from '@lockstep/model';
-import colors from 'picocolors';
 import { describeStall, stallLimitMs } from '../../../client/stall-limit.ts';
 import { EXIT_NOT_A_MEMBER } from '../../../exit-code.ts';
 
@@ -121,12 +121,14 @@ export async function runDemo(
         return;
       }
       if (code === EXIT_NOT_A_MEMBER) {
-        console.log(colors.yellow(`${member.name} is no longer a member and stays down`));
+        console.log(styleText('yellow', `${member.name} is no longer a member and stays down`));
         return;
       }
       log(
-        colors.yellow(`${member.name} is gone (${signal ?? code}); the others keep serving. `) +
-          `It starts again in ${RESTART_MS / 1000} s.`,
+        `${styleText(
+          'yellow',
+          `${member.name} is gone (${signal ?? code}); the others keep serving. `,
+        )}It starts again in ${RESTART_MS / 1000} s.`,
       );
       setTimeout(() => stopping || start(member), RESTART_MS);
     });
@@ -177,7 +179,7 @@ function prefixLines(
       const lines = (rest + text).split('\n');
       rest = lines.pop() ?? '';
       for (const line of lines) {
-        log(`${colors.dim(`${name} |`)} ${line}`);
+        log(`${styleText('dim', `${name} |`)} ${line}`);
         if (line.includes('is ready')) ready();
       }
     });
@@ -198,7 +200,7 @@ async function bridgeJobs(ports: readonly Ports[]): Promise<void> {
     } catch (error) {
       const { message } = error as Error;
       if (attempt === BRIDGE_ATTEMPTS || !message.includes('feature level')) {
-        console.log(colors.yellow(`${BRIDGED} could not be bridged: ${message}`));
+        console.log(styleText('yellow', `${BRIDGED} could not be bridged: ${message}`));
         return;
       }
       await sleep(100);
@@ -220,33 +222,37 @@ function announce(members: readonly DemoMember[], ports: readonly Ports[], ms: n
   const servers = ports.map(({ zookeeper }) => `127.0.0.1:${zookeeper}`).join(',');
   const lines = [
     '',
-    colors.bold(
+    styleText(
+      'bold',
       `${membersAre(count)} up after ${seconds} s. Paste in a second terminal, same directory:`,
     ),
     '',
-    colors.dim('  # The console, in a browser: locks, waiters, keys and the cluster'),
+    styleText('dim', '  # The console, in a browser: locks, waiters, keys and the cluster'),
     `  ${consoleOf(ports)}`,
     '',
-    colors.dim('  # etcd: take a lock, look at its key and token (create_revision)'),
+    styleText('dim', '  # etcd: take a lock, look at its key and token (create_revision)'),
     `  export ETCDCTL_API=3 ETCDCTL_ENDPOINTS=${endpoints}`,
     '  etcdctl put greeting hello && etcdctl get greeting -w fields',
     "  etcdctl lock deploy -- sh -c 'echo holding deploy; sleep 10'",
     '',
-    colors.dim('  # ZooKeeper: any client, unchanged; token: the czxid that stat shows'),
+    styleText('dim', '  # ZooKeeper: any client, unchanged; token: the czxid that stat shows'),
     `  zkCli.sh -server ${servers} create -e -s /lock- me`,
     '',
-    colors.dim('  # Redis: the lock you know, with a token'),
+    styleText('dim', '  # Redis: the lock you know, with a token'),
     `  redis-cli -p ${ports[0]?.redis} SET order:7 me NX PX 30000 FENCE`,
     `  redis-cli -p ${ports.at(-1)?.redis} LOCK INFO order:7`,
     '',
-    colors.dim('  # Consul: keys, sessions and locks; token: the header X-Lockstep-Token'),
+    styleText('dim', '  # Consul: keys, sessions and locks; token: the header X-Lockstep-Token'),
     `  consul lock -http-addr 127.0.0.1:${ports[0]?.consul} backup echo holding backup`,
     '',
-    colors.dim(`  # Locks named ${BRIDGED} are bridged: etcd waits here for the Redis holder`),
+    styleText(
+      'dim',
+      `  # Locks named ${BRIDGED} are bridged: etcd waits here for the Redis holder`,
+    ),
     `  redis-cli -p ${ports[0]?.redis} SET jobs/report me NX PX 5000 FENCE`,
     '  etcdctl lock jobs/report echo now etcd holds it',
     '',
-    colors.dim('  # Lockstep itself: list all locks; run a command under a lock'),
+    styleText('dim', '  # Lockstep itself: list all locks; run a command under a lock'),
     `  ${lockstep} status${flag('admin')}`,
     `  ${lockstep} locks${flag('admin')}`,
     `  ${lockstep} lock${flag('redis')} nightly -- sh -c 'echo my token is $LOCKSTEP_TOKEN'`,

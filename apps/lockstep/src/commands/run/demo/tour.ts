@@ -6,8 +6,8 @@ import { mkdtempSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
+import { styleText } from 'node:util';
 import type { LockRow } from '@lockstep/state-machine';
-import colors from 'picocolors';
 import { askLocks, askMembers } from '../../../client/admin-client.ts';
 import { useAdminToken } from '../../../client/credentials.ts';
 import { formatMs } from '../../../client/output.ts';
@@ -92,7 +92,7 @@ const since = (startedAt: number): string => formatMs(performance.now() - starte
 
 async function step(title: string): Promise<void> {
   if (process.stdout.isTTY) await sleep(READING_MS);
-  console.log(`\n${colors.bold(title)}`);
+  console.log(`\n${styleText('bold', title)}`);
 }
 
 const readLock = async (admin: readonly string[]): Promise<LockRow | undefined> =>
@@ -145,7 +145,9 @@ class Worker {
   async write(expected: 'accepted' | 'refused'): Promise<void> {
     const { token, refusal } = await this.do('write');
     const outcome =
-      refusal === undefined ? colors.green('accepted') : `${colors.red('refused')}: ${refusal}`;
+      refusal === undefined
+        ? styleText('green', 'accepted')
+        : `${styleText('red', 'refused')}: ${refusal}`;
     console.log(`${this.#name} writes with token ${token}: ${outcome}.`);
     if ((refusal === undefined) !== (expected === 'accepted')) {
       throw new Error(`that write should have been ${expected}`);

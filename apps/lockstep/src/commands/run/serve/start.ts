@@ -15,7 +15,6 @@ import { checkForForeignData } from '../../../member/foreign-data.ts';
 import { allocateYoung, boundHeapGrowth } from '../../../member/heap-growth.ts';
 import { openMemberLog } from '../../../member/member-log.ts';
 import { refuseOutdatedMove } from '../../../member/moved.ts';
-import { isOutdatedNode, outdatedNodeText } from '../../../member/outdated-node.ts';
 import { memoryLimitOf } from '../../../member/space-monitor.ts';
 import { restrictUmask } from '../../../member/umask.ts';
 import { checkZooCfg } from '../../../member/zoo-mistakes.ts';
@@ -61,8 +60,6 @@ export async function prepareStart(given: Given, notes: readonly string[]): Prom
   const seeds = new Map([...optionSeeds(settings), ...(zoo?.seeds ?? [])]);
   for (const note of notes) log.warn(note);
   observeTakenAddresses(warn);
-  const { node } = process.versions;
-  if (isOutdatedNode(node)) log.warn(outdatedNodeText('This member', node));
   await checkZooCfg(settings, zoo);
   const memoryLimit = memoryLimitOf(settings, log);
   checkForForeignData(settings, zoo, warn);
