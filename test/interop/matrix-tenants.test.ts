@@ -5,6 +5,7 @@ import { readFileSync } from 'node:fs';
 import type { Socket } from 'node:net';
 import { connect } from 'node:tls';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { askAsAdmin } from '../support/as-admin.ts';
 import { TestAuthority } from '../support/certificates.ts';
 import { Cluster } from '../support/cluster.ts';
 import { freePorts } from '../support/ports.ts';
@@ -89,7 +90,7 @@ describe.runIf(isLong)('as a tenant', () => {
           await held.release();
         });
         await takeTurns(acquire, `pay/job${i}`);
-        const refused = await fetch(`http://${admin}/api/tenants/findings`);
+        const refused = await askAsAdmin(`http://${admin}/api/tenants/findings`);
         expect(await refused.json()).toEqual({ findings: [] });
       },
       180_000,

@@ -1,6 +1,7 @@
 // An operator at one member's admin port, for the tests of `lockstep bridge` and `doctor`.
 import { execFile } from 'node:child_process';
 import type { Alarm } from '../../packages/admin/src/api.ts';
+import { askAsAdmin } from './as-admin.ts';
 import { MAIN, type Member } from './cluster.ts';
 import { memberEnvironment } from './processes.ts';
 
@@ -29,7 +30,8 @@ export function operatorAt({ ports }: Member, token?: string) {
     const login = token && { authorization: `Bearer ${token}` };
     const headers = { 'content-type': 'application/json', ...login };
     const init = { headers, ...(body && { method: 'POST', body: JSON.stringify(body) }) };
-    const response = await fetch(`http://${admin}${path}`, init);
+    const url = `http://${admin}${path}`;
+    const response = await (token ? fetch(url, init) : askAsAdmin(url, body));
     return { status: response.status, ...(await response.json()) };
   };
   const lockstep = (...words: string[]) =>

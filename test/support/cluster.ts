@@ -4,6 +4,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import type { ClusterStatus, LockTable, MemberStatus } from '../../packages/admin/src/index.ts';
+import { askAsAdmin } from './as-admin.ts';
 import { freePorts } from './ports.ts';
 import { memberEnvironment, spawnTied } from './processes.ts';
 import { tally } from './tally.ts';
@@ -117,16 +118,21 @@ export class Member {
 
   /** This member's own view; undefined when it does not answer within `timeoutMs`. */
   async status(timeoutMs = 20_000): Promise<ClusterStatus | undefined> {
-    const answer = await fetch(`http://127.0.0.1:${this.ports.admin}/status`, {
-      signal: AbortSignal.timeout(timeoutMs),
-    }).catch(() => undefined);
+    const answer = await this.#read('/status', timeoutMs).catch(() => undefined);
     return answer?.ok ? ((await answer.json()) as ClusterStatus) : undefined;
   }
 
   async locks(): Promise<LockTable> {
-    const answer = await fetch(`http://127.0.0.1:${this.ports.admin}/locks`);
+    const answer = await this.#read('/locks', 300_000);
     if (!answer.ok) throw new Error(`${this.name}: /locks ${answer.status}`);
     return (await answer.json()) as LockTable;
+  }
+
+  /** Tests poll, so this keeps its connection unless the cluster is protected. */
+  async #read(path: string, timeoutMs: number): Promise<Response> {
+    const url = `http://127.0.0.1:${this.ports.admin}${path}`;
+    const answer = await fetch(url, { signal: AbortSignal.timeout(timeoutMs) });
+    return answer.status === 403 ? askAsAdmin(url, undefined, timeoutMs) : answer;
   }
 
   /** True when a majority answers through this member. */

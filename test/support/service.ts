@@ -72,6 +72,8 @@ export class Machine {
     symlinkSync('private/lockstep', this.stateDirectory);
     chownSync(this.stateDirectory, uid, uid);
     chmodSync(this.stateDirectory, 0o700);
+    mkdirSync(join(this.root, 'run/lockstep'), { recursive: true, mode: 0o755 });
+    chownSync(join(this.root, 'run/lockstep'), uid, uid);
     this.#setPrivate(true);
     symlinkSync(join(ROOT, 'deploy'), join(this.root, 'deploy'));
     const script = `#!/bin/sh\nexec '${process.execPath}' '${MAIN}' "$@"\n`;
@@ -157,7 +159,7 @@ export class Machine {
   }
 
   #here(text: string): string {
-    return text.replace(/(?<=^|[ =-])\/(etc|var)\//g, `${this.root}/$1/`);
+    return text.replace(/(?<=^|[ =-])\/(etc|var|run)\//g, `${this.root}/$1/`);
   }
 
   #setPrivate(isPrivate: boolean): void {

@@ -1,6 +1,7 @@
 // Adds tenants to a running cluster, through a member's admin port on loopback.
 import { equal } from 'node:assert/strict';
 import type { TenantReply, TenantRequest } from '../../packages/admin/src/api.ts';
+import { askAsAdmin } from './as-admin.ts';
 import { RawClient } from './redis.ts';
 import { body, Op, ZooKeeper } from './zookeeper.ts';
 
@@ -8,11 +9,10 @@ export const SMALL_QUOTA = 256 * 1024;
 
 /** `admin` is HOST:PORT or a URL. Rejects with the member's error. */
 async function post<T>(admin: string, path: string, body: object): Promise<T> {
-  const response = await fetch(`${admin.includes('://') ? '' : 'http://'}${admin}${path}`, {
-    method: 'POST',
-    headers: { 'content-type': 'application/json' },
-    body: JSON.stringify(body),
-  });
+  const response = await askAsAdmin(
+    `${admin.includes('://') ? '' : 'http://'}${admin}${path}`,
+    body,
+  );
   if (!response.ok) throw new Error(`${response.status} ${await response.text()}`);
   return (await response.json()) as T;
 }

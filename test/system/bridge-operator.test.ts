@@ -253,6 +253,8 @@ describe('an operator of bridges', () => {
     await zookeeper.call(Op.create, createPrivate('/private'));
     await zookeeper.call(Op.create, body.create('/mixed', ''));
     await zookeeper.call(Op.create, createPrivate('/mixed/b'));
+    for (const path of ['/private', '/mixed/b'])
+      releases.push(() => zookeeper.call(Op.delete, body.delete(path)));
     await zookeeperLock('/held', (path, _, flags) => createPrivate(path, flags));
     for (const name of ['private', 'private/missing/job', 'private/*', 'mixed/*', 'held']) {
       expect((await operator.add(name)).error, name).toBe(
@@ -265,6 +267,8 @@ describe('an operator of bridges', () => {
   });
 
   it('is refused a bridge past Redis ACL rules', async () => {
+    await redis.call('ACL', 'SETUSER', 'ops', 'on', '>secret', '+@all', 'allkeys');
+    await redis.call('AUTH', 'ops', 'secret');
     await redis.call('ACL', 'SETUSER', 'default', 'resetkeys', '~public:*');
     releases.push(() => redis.call('ACL', 'SETUSER', 'default', 'allkeys'));
     expect((await operator.add('job')).error).toContain('redis has its own password or users');

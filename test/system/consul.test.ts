@@ -6,6 +6,7 @@ import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { promisify } from 'node:util';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
+import { askAsAdmin } from '../support/as-admin.ts';
 import { TestAuthority } from '../support/certificates.ts';
 import { Cluster, MAIN } from '../support/cluster.ts';
 import { freePort } from '../support/ports.ts';
@@ -52,9 +53,7 @@ describe('the Consul port of a member, with TLS and a token', () => {
   const lockstep = async (...words: string[]) =>
     (await promisify(execFile)(process.execPath, [MAIN, ...words])).stdout;
   const api = async (path: string, body?: object) => {
-    const headers = { 'content-type': 'application/json' };
-    const init = body && { method: 'POST', headers, body: JSON.stringify(body) };
-    const response = await fetch(`http://${admin()}/api/${path}`, init);
+    const response = await askAsAdmin(`http://${admin()}/api/${path}`, body);
     return { status: response.status, ...(await response.json()) };
   };
 

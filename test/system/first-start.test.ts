@@ -113,8 +113,10 @@ it('a member that starts late applies the data and the users before it answers',
   const redis = await redisAt(n1);
   await redis.call('SET', 'secret', 'text');
   const { revision } = (await etcd.call(MAINTENANCE.status)).header!;
-  expect(await redis.call('ACL', 'SETUSER', 'default', 'resetpass', '>password')).toBe('OK');
+  await redis.call('ACL', 'SETUSER', 'ops', 'on', '>password', '+@all');
+  await redis.call('AUTH', 'ops', 'password');
   await etcd.call(AUTH.enable);
+  expect(await redis.call('ACL', 'SETUSER', 'default', 'resetpass', '>password')).toBe('OK');
 
   for (const member of [n1, n2]) member.signal('SIGSTOP');
   await started(n3);

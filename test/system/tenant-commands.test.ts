@@ -3,6 +3,7 @@ import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
 import type { TenantList, TenantRequest } from '../../packages/admin/src/api.ts';
+import { askAsAdmin } from '../support/as-admin.ts';
 import { Cluster, MAIN } from '../support/cluster.ts';
 import { restoring } from '../support/restore.ts';
 import { addTenant, changeTenant } from '../support/tenants.ts';
@@ -21,7 +22,7 @@ const lockstep = (line: string, env = {}): Promise<string> =>
   );
 
 const list = async (at = admin): Promise<TenantList> =>
-  (await fetch(`http://${at}/api/tenants`)).json();
+  (await askAsAdmin(`http://${at}/api/tenants`)).json();
 
 beforeAll(async () => {
   cluster = await Cluster.start(1, [...FLAGS, '--quota-backend-bytes', String(100 * MIB)]);

@@ -3,6 +3,7 @@ import { execFile } from 'node:child_process';
 import { promisify } from 'node:util';
 import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
 import { connect } from '../../packages/client/src/index.ts';
+import { askAsAdmin } from '../support/as-admin.ts';
 import { Cluster, MAIN, type Member } from '../support/cluster.ts';
 import { freePorts } from '../support/ports.ts';
 import { Redis } from '../support/redis.ts';
@@ -51,7 +52,7 @@ const lockstep = (words: string[], env = {}): Promise<string> =>
     ({ stderr }) => `failed: ${stderr}`,
   );
 
-const ask = async (path: string) => (await fetch(`http://${admin}${path}`)).json();
+const ask = async (path: string) => (await askAsAdmin(`http://${admin}${path}`)).json();
 
 beforeAll(async () => {
   consulPorts = await freePorts(3);

@@ -1,20 +1,16 @@
 // Who administers a cluster with tenants, while no administrators are named.
-import { execFile } from 'node:child_process';
 import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
 import { get, request } from 'node:https';
 import { TLSSocket } from 'node:tls';
-import { promisify } from 'node:util';
 import { tenantRoutes } from '@lockstep/admin';
 import { Credentials } from '@lockstep/listener';
 import { tenantsOf } from '@lockstep/tenants';
 import { addTenant, removeTenant, setAuth } from '@lockstep/tenants/testing';
 import { expect, it, onTestFinished } from 'vitest';
-import { openAdmin } from '../../../packages/admin/test/open-admin.ts';
+import { followLogin, openAdmin } from '../../../packages/admin/test/open-admin.ts';
 import { TestAuthority } from '../../../test/support/certificates.ts';
 import { ADAPTER_PORTS } from '../src/adapters/registration.ts';
-
-const NOBODY = 65_534;
 
 async function open(more = {}) {
   const endless = {
@@ -25,6 +21,7 @@ async function open(more = {}) {
   const routes = [endless];
   const { admin, replica, close } = await openAdmin({ routes, ...more });
   onTestFinished(close);
+  onTestFinished(followLogin(replica));
   const verifiesCertificates = () => 'credentials' in more;
   const options = { replica, ports: ADAPTER_PORTS, unconfined: () => [], verifiesCertificates };
   routes.push(...tenantRoutes(options));
@@ -81,24 +78,3 @@ it("does not let a tenant's former certificate administer", async () => {
   await setAuth(replica, false);
   expect(await post(ada, '/api/auth', { action: 'enable' })).toMatch(/^409 .*would lock you out/);
 });
-
-const ASK = `
-const [port, action] = process.argv.slice(1);
-const init = { method: 'POST', headers: { 'content-type': 'application/json' } };
-fetch('http://127.0.0.1:' + port + '/api/auth', { ...init, body: JSON.stringify({ action }) })
-  .then((response) => console.log(response.status));`;
-
-it.runIf(process.platform === 'linux' && process.getuid!() === 0)(
-  "takes only root and the member's own user for administrators on loopback",
-  async () => {
-    const { port } = await open();
-    const ask = async (uid: number, action: string): Promise<number> => {
-      const words = ['-e', `process.setuid(${uid});${ASK}`, `${port}`, action];
-      return Number((await promisify(execFile)(process.execPath, words)).stdout);
-    };
-    expect(await ask(NOBODY, 'enable')).toBe(409);
-    expect(await ask(0, 'enable')).toBe(200);
-    expect(await ask(NOBODY, 'disable')).toBe(403);
-    expect(await ask(0, 'disable')).toBe(200);
-  },
-);

@@ -9,7 +9,6 @@ import {
   isAdministratorSocket,
   isTrustedSocket,
   type Listener,
-  learnTrust,
   listenAll,
   onDismissal,
   type Secrets,
@@ -63,6 +62,8 @@ export interface RedisServerOptions {
   readonly sentinelName?: string;
   /** The Sentinel port names the master to clients that have not logged in. */
   readonly sentinelNoAuth?: boolean;
+  /** What CONFIG GET reports. The listener's access rules enforce it. */
+  readonly protectedMode?: boolean;
   /** The ports refuse connections until it opens. */
   readonly startGate?: StartGate | undefined;
   readonly clock: Clock;
@@ -172,6 +173,7 @@ export function startRedisServer(
       port: listener.port,
       ...(sentinelName !== undefined && { sentinelName: toByteString(utf8Bytes(sentinelName)) }),
       sentinelNoAuth: options.sentinelNoAuth,
+      protectedMode: options.protectedMode,
       masterPort: isMasterSecure ? 'redis-tls' : 'redis',
       hasMixedTls: Boolean(isMasterSecure) !== Boolean(isSentinelSecure),
       clientsMax: options.clientsMax ?? CLIENTS_MAX,
@@ -252,7 +254,6 @@ function wireOf(socket: Socket, { mode, home }: Pick<Wire, 'mode' | 'home'>, clo
     address: endpoint(socket.remoteAddress, socket.remotePort),
     localAddress: endpoint(socket.localAddress, socket.localPort),
     isTrusted: () => isTrustedSocket(socket),
-    learnTrust: () => learnTrust(socket),
     certificateName: certificateNameOf(socket),
     isAdministrator: isAdministratorSocket(socket),
     origin: () => describeSocket(socket),

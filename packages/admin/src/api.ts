@@ -523,3 +523,10 @@ export interface StreamRequest {
   readonly type: 'visible';
   readonly locks: readonly LockId[];
 }
+
+/** `POST /api/ticket`. `/api/login` at the same member accepts it once, in place of a token. */
+export interface ConsoleTicket {
+  readonly ticket: string;
+  /** How long it stays valid. */
+  readonly seconds: number;
+}

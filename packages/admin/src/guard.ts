@@ -1,17 +1,19 @@
 // Authorization for the admin port, including WebSocket upgrades.
-import type { IncomingMessage, Server } from 'node:http';
+import type { IncomingMessage, Server, ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';
 import type { TLSSocket } from 'node:tls';
 import {
+  CHALLENGE_HEADER,
   type Credentials,
+  callerOn,
   certificateNameOf,
+  clusterAccess,
   describeSocket,
+  isAdministrator,
   isAdministratorSocket,
   isFromForeignPage,
   isLoopbackSocket,
   isMeant,
-  isTrustedSocket,
-  isTrustRestricted,
 } from '@lockstep/listener';
 import type { StateReader } from '@lockstep/state-machine';
 import { credentialOfCertificate, tenantsOf } from '@lockstep/tenants';
@@ -29,8 +31,8 @@ export const HEALTH_PATHS: readonly string[] = ['/health', '/livez', '/readyz'];
 const PROBES: readonly string[] = [...HEALTH_PATHS, '/metrics'];
 
 export const NAME_ADMINISTRATORS =
-  "run the command on a Linux member's machine as root or as the member's user, or start the " +
-  'members with --admin-token-file';
+  "run `lockstep` on the member's machine as root or as the member's user, or start the members " +
+  'with --admin-token-file';
 
 const LOGIN_REQUIRED = {
   error: "this cluster requires a tenant's secret or an administrator",
@@ -75,8 +77,8 @@ export type HttpFailure = readonly [status: number, body: ApiFailure];
 
 const tokens = new WeakMap<Socket, AdminToken>();
 
-/** From now on the requests of this server need the token, or an admin certificate. */
-export function requireToken(server: Server, token: AdminToken): void {
+/** From now on this checks the credentials of the server's requests. */
+export function useToken(server: Server, token: AdminToken): void {
   for (const event of ['connection', 'secureConnection']) {
     server.prependListener(event, (socket: Socket) => tokens.set(socket, token));
   }
@@ -84,6 +86,17 @@ export function requireToken(server: Server, token: AdminToken): void {
 
 /** The token of the server that received the request. */
 export const tokenOf = ({ socket }: IncomingMessage): AdminToken | undefined => tokens.get(socket);
+
+/**
+ * Lets a local command repeat its request as an administrator; see `local-secret.ts`. Call it only
+ * for a request that has had no effect.
+ */
+export function offerLocalLogin(response: ServerResponse): void {
+  const { req: request } = response;
+  if (request.headers.authorization !== undefined || tenantOfRequest(request) !== undefined) return;
+  const challenge = tokenOf(request)?.localSecret?.challenge(request.socket);
+  if (challenge !== undefined) response.setHeader(CHALLENGE_HEADER, challenge);
+}
 
 const tenants = new WeakMap<IncomingMessage, TenantCaller | undefined>();
 
@@ -96,16 +109,9 @@ export const tenantOfRequest = (request: IncomingMessage): TenantCaller | undefi
 
 /** Whether only its address or an ordinary certificate makes the caller an administrator. */
 export const isTrustedUnnamed = (request: IncomingMessage): boolean =>
-  tokenOf(request) === undefined &&
-  isTrustedSocket(request.socket) &&
+  isTrusted(request) &&
+  tokenOf(request)?.proofOf(request) === undefined &&
   !isAdministratorSocket(request.socket);
-
-const distrusted = new WeakSet<IncomingMessage>();
-
-/** Ends that trust for one request. */
-export function distrust(request: IncomingMessage): void {
-  distrusted.add(request);
-}
 
 /** Of the paths that are no `ApiRoute`, a tenant may use only these. */
 export function isOpenToTenants({ method }: IncomingMessage, path: string): boolean {
@@ -142,16 +148,24 @@ export function needsTrust(request: IncomingMessage, path: string): boolean {
 
 /** Whether the caller may change the cluster. */
 export function isTrusted(request: IncomingMessage): boolean {
-  if (tenantOfRequest(request) !== undefined || distrusted.has(request)) return false;
+  if (tenantOfRequest(request) !== undefined) return false;
   const token = tokenOf(request);
-  if (token === undefined) return isTrustedSocket(request.socket);
-  return token.proofOf(request) !== undefined || isAdministratorSocket(request.socket);
+  const proof = token?.proofOf(request);
+  const cluster = clusterAccess();
+  const caller = callerOn(request.socket);
+  return isAdministrator(token?.isSet ? { ...cluster, namesAdministrators: true } : cluster, {
+    ...caller,
+    // Only an administrator gets a console login.
+    isNamedAdministrator:
+      caller.isNamedAdministrator || proof === 'admin token' || proof === 'console login',
+    hasLocalSecret: proof === 'local secret',
+  });
 }
 
 /** Whether the caller may read clients' data. A tenant may read its own part. */
 export function mayRead(request: IncomingMessage, rules: AccessRules): boolean {
   if (isTrusted(request) || tenantOfRequest(request) !== undefined) return true;
-  const isGuarded = rules.guarded?.() ?? tokenOf(request) !== undefined;
+  const isGuarded = rules.guarded?.() ?? tokenOf(request)?.isSet;
   return !isGuarded && !lacksCertificate(request, rules);
 }
 
@@ -175,7 +189,8 @@ export function refusalOf(
   const isPrivate = (requiresLogin || isStranger) && !PROBES.includes(path);
   const isRestricted = isPrivate || isSensitive(request, path) || lacksCertificate(request, rules);
   if (isForLogin || !isRestricted || mayRead(request, rules)) return undefined;
-  if (tokenOf(request) && bearerOf(request) !== undefined) rules.onWrongToken?.(callerOf(request));
+  if (tokenOf(request)?.isSet && bearerOf(request) !== undefined)
+    rules.onWrongToken?.(callerOf(request));
   if (requiresLogin) return untrusted(request, LOGIN_REQUIRED);
   if (rules.isProtected?.() !== false) return untrusted(request, GUARDED);
   return untrusted(request, request.method === 'POST' ? REMOTE_WRITE : NOT_OPEN);
@@ -184,12 +199,12 @@ export function refusalOf(
 /** The error for an untrusted caller. `otherwise` applies without an admin token, CA or names. */
 export function untrusted(request: IncomingMessage, otherwise: ApiFailure): HttpFailure {
   const hint = 'see docs/operations/security.md';
-  if (tokenOf(request) !== undefined) {
+  if (tokenOf(request)?.isSet) {
     const isWrong = bearerOf(request) !== undefined;
     const error = isWrong ? 'the admin token is wrong' : 'this request needs the admin token';
     return [401, { error, hint }];
   }
-  if (!isTrustRestricted()) return [403, otherwise];
+  if (!clusterAccess().namesAdministrators) return [403, otherwise];
   return [403, { error: 'this request needs an admin certificate', hint }];
 }
 
@@ -203,6 +218,5 @@ export function callerOf(request: IncomingMessage): string {
   const tenant = tenantOfRequest(request);
   if (tenant !== undefined) return `${origin} (tenant ${tenant.rights().name})`;
   const proof = tokenOf(request)?.proofOf(request);
-  if (proof === undefined) return origin;
-  return `${origin} (${proof === 'bearer' ? 'admin token' : 'console login'})`;
+  return proof === undefined ? origin : `${origin} (${proof})`;
 }

@@ -21,6 +21,7 @@ export { LockMonitor } from './locks/lock-monitor.ts';
 export { lockRoutes } from './locks/lock-routes.ts';
 export { LockStream } from './locks/lock-stream.ts';
 export { LongHolds } from './locks/long-holds.ts';
+export { ticketRoute } from './login.ts';
 export type { MemberAction, MemberRow, MemberTable } from './members.ts';
 export * from './metrics.ts';
 export type { OptionRow, OptionTable } from './options.ts';

@@ -6,13 +6,12 @@ import {
   isWebSocket,
   limitBodyStall,
   observeAccess,
-  type Secrets,
 } from '@lockstep/listener';
 import type { Sliced } from '@lockstep/model';
 import type { Replica } from '@lockstep/replica';
 import type { LockRow } from '@lockstep/state-machine';
 import { tenantsOf } from '@lockstep/tenants';
-import { AdminToken } from './admin-token.ts';
+import { type AdminSecrets, AdminToken } from './admin-token.ts';
 import type { Audit } from './audit.ts';
 import { connect, countRequest } from './clients/admin-client.ts';
 import { isConsolePath, sendConsoleFile } from './console-files.ts';
@@ -20,11 +19,13 @@ import {
   type AccessRules,
   HEALTH_PATHS,
   isOpenToTenants,
+  isTrusted,
   mayLearnTenants,
+  offerLocalLogin,
   refusalOf,
-  requireToken,
   tenantOfRequest,
   tokenOf,
+  useToken,
 } from './guard.ts';
 import { LockListing } from './locks.ts';
 import { answerLogin } from './login.ts';
@@ -45,13 +46,11 @@ export interface LockTable {
   readonly locks: readonly LockRow[];
 }
 
-export interface AdminOptions extends AccessRules {
+export interface AdminOptions extends AccessRules, AdminSecrets {
   readonly replica: Replica;
   readonly version: string;
   readonly host: string;
   readonly port: number;
-  /** The admin token. With one, loopback and ordinary client certificates are not trusted. */
-  readonly token?: string | Secrets | undefined;
   /** Whether peer connections use TLS certificates. */
   readonly peersSecured?: boolean;
   readonly ports: MemberPorts;
@@ -103,8 +102,8 @@ export function startAdmin(
     const { clients, state } = options.replica;
     if (clients && tenantsOf(state).size > 0) connect(clients, socket);
   });
-  const { host, port, token, ports } = options;
-  if (token !== undefined) requireToken(server, new AdminToken(token, () => ports.clock.wallMs()));
+  const { host, port, ports } = options;
+  useToken(server, new AdminToken(options, () => ports.clock.wallMs()));
   const closeUpgraded = acceptUpgrades(server);
   const address = host.includes(':') ? `[${host}]:${port}` : `${host}:${port}`;
   bind(server, { address, flag: '--listen-admin' }, (error, listener) => {
@@ -140,10 +139,13 @@ function answer(
   const reply = (status: number, body: object): void => send(response, status, body);
   const refusal = refusalOf(request, path, options, callers.gate.requiresLogin);
   if (refusal !== undefined) {
+    offerLocalLogin(response);
     reply(...refusal);
     return;
   }
   if (answerLogin(options, callers, path, request, response)) return;
+  // With --open-admin, the route itself refuses a change.
+  if (request.method === 'POST' && !isTrusted(request)) offerLocalLogin(response);
   tokenOf(request)?.closeWithProof(request, response);
   const route = options.routes?.find((one) => one.path === path && one.method === request.method);
   const tenant = tenantOfRequest(request);

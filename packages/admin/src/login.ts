@@ -1,21 +1,25 @@
-// `/api/session`, `/api/login` and `/api/logout`: the routes that need no credentials.
+// The console's login. `/api/session`, `/api/login` and `/api/logout` need no credentials.
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { Replica } from '@lockstep/replica';
 import { tenantsOf } from '@lockstep/tenants';
-import { cookie } from './admin-token.ts';
-import type { AccessView } from './api.ts';
+import { cookie, TICKET_PREFIX, TICKET_SECONDS } from './admin-token.ts';
+import type { AccessView, ConsoleTicket } from './api.ts';
 import { type Audit, auditOf } from './audit.ts';
 import {
   type AccessRules,
   callerOf,
   type HttpFailure,
   isTrusted,
+  isTrustedUnnamed,
   mayRead,
+  NAME_ADMINISTRATORS,
+  offerLocalLogin,
   setTenant,
   tenantOfRequest,
   tokenOf,
 } from './guard.ts';
 import { readJson } from './json-body.ts';
+import { ApiError, type ApiRoute } from './route.ts';
 import { send } from './send.ts';
 import { type TenantCallers, WRONG_SECRET } from './tenants/tenant-callers.ts';
 
@@ -23,6 +27,21 @@ interface LoginOptions extends AccessRules {
   readonly replica: Replica;
   readonly audit?: Audit;
 }
+
+/** For `lockstep console`. A login outlasts a change of the rules, so it needs a credential. */
+export const ticketRoute: ApiRoute = {
+  method: 'POST',
+  path: '/api/ticket',
+  async answer({ request, response, audit }): Promise<ConsoleTicket> {
+    const token = tokenOf(request)!;
+    if (isTrustedUnnamed(request) || token.proofOf(request) === 'console login') {
+      offerLocalLogin(response);
+      throw new ApiError(409, 'a login link needs a credential', NAME_ADMINISTRATORS);
+    }
+    audit({ action: 'create a login link', subject: '' });
+    return { ticket: token.newTicket(request), seconds: TICKET_SECONDS };
+  },
+};
 
 /** False if the request is for another route. */
 export function answerLogin(
@@ -56,7 +75,7 @@ function accessOf(
   return {
     mayRead: mayRead(request, options),
     mayChange: isTrusted(request),
-    canLogIn: token !== undefined || tenantsOf(options.replica.state).size > 0,
+    canLogIn: token?.isSet === true || tenantsOf(options.replica.state).size > 0,
     loggedIn: (token?.proofOf(request) ?? callers.logins.of(request)) !== undefined,
     caller: callerOf(request),
     ...(tenant !== undefined && { tenant }),
@@ -93,7 +112,13 @@ function logIn(
         if (refusal === undefined) accept(own!);
         else reply(...refusal);
       });
-    } else if (token === undefined) {
+    } else if (typed?.startsWith(TICKET_PREFIX)) {
+      const hint = 'run `lockstep console` for a new one';
+      reply(401, {
+        error: 'the link was used before, has expired, or is for another member',
+        hint,
+      });
+    } else if (!token?.isSet) {
       const hint = 'start the members with --admin-token-file';
       reply(409, { error: 'this member has no admin token', hint });
     } else {

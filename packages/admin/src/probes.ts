@@ -1,15 +1,9 @@
 import type { ServerResponse } from 'node:http';
-import {
-  bind,
-  type Credentials,
-  createHttpServer,
-  onceTrustIsKnown,
-  type Secrets,
-} from '@lockstep/listener';
+import { bind, type Credentials, createHttpServer } from '@lockstep/listener';
 import { LeaseKind } from '@lockstep/model';
 import { memberName, type Replica } from '@lockstep/replica';
-import { AdminToken } from './admin-token.ts';
-import { type AccessRules, refusalOf, requireToken } from './guard.ts';
+import { type AdminSecrets, AdminToken } from './admin-token.ts';
+import { type AccessRules, offerLocalLogin, refusalOf, useToken } from './guard.ts';
 import { type ApiRoute, callRoute } from './route.ts';
 import { send } from './send.ts';
 
@@ -91,8 +85,7 @@ const STOPPING = 'the member is shutting down';
 const STARTING = 'the member is starting: it loads its data or waits to join';
 
 /** A member that may wait for an administrator before it starts. */
-interface Waiting extends Pick<AccessRules, 'names' | 'onWrongToken'> {
-  readonly token?: string | Secrets | undefined;
+interface Waiting extends Pick<AccessRules, 'names' | 'onWrongToken'>, AdminSecrets {
   /** Ends the wait. */
   readonly route: ApiRoute;
   /** Undefined unless the member waits. Only administrators get it. */
@@ -119,16 +112,21 @@ export function serveStartupProbes(
     else {
       const { route } = waiting;
       const rules = { ...waiting, credentials, guarded: () => true };
-      onceTrustIsKnown(request.socket, () => {
-        const refusal = refusalOf(request, route.path, rules);
-        if (path !== route.path || request.method !== route.method) {
-          send(response, 503, { error: (!refusal && waiting.reason()) || STARTING });
-        } else if (refusal) send(response, ...refusal);
-        else callRoute(route, request, response, undefined);
-      });
+      const refusal = refusalOf(request, route.path, rules);
+      if (refusal) {
+        // The data directory may have been mounted since the last request.
+        waiting.localSecret?.write();
+        offerLocalLogin(response);
+        // A challenge is answered on its own connection.
+        response.setHeader('connection', response.shouldKeepAlive ? 'keep-alive' : 'close');
+      }
+      if (path !== route.path || request.method !== route.method) {
+        send(response, 503, { error: (!refusal && waiting.reason()) || STARTING });
+      } else if (refusal) send(response, ...refusal);
+      else callRoute(route, request, response, undefined);
     }
   });
-  if (waiting?.token !== undefined) requireToken(server, new AdminToken(waiting.token, Date.now));
+  useToken(server, new AdminToken(waiting ?? {}, Date.now));
   return new Promise((resolve) =>
     bind(server, { address, flag: '--listen-admin' }, (_, listener) =>
       resolve(async () => {

@@ -1,6 +1,7 @@
+import { enforceAccess } from '@lockstep/listener';
 import { createLocalReplica, LocalCheckpoint, type LocalReplica } from '@lockstep/replica';
 import { createStateMachine } from '@lockstep/state-machine';
-import { tenantsExtension } from '@lockstep/tenants';
+import { tenantsExtension, tenantsOf } from '@lockstep/tenants';
 import {
   nodeClock as clock,
   nodeScheduler as scheduler,
@@ -39,3 +40,17 @@ export async function openAdmin(more: Partial<AdminOptions> = {}): Promise<OpenA
   };
   return { replica, admin, close };
 }
+
+/** Tells the access rules of `lockstep auth enable`, as a member does. Returns the end of that. */
+export const followLogin = (replica: LocalReplica): (() => void) =>
+  enforceAccess({
+    cluster: () => ({
+      namesAdministrators: false,
+      requiresCertificates: false,
+      logins: tenantsOf(replica.state).requiresLogin ? ['etcd'] : [],
+      acls: [],
+    }),
+    isInformed: () => true,
+    ports: new Map(),
+    onRefusal() {},
+  });

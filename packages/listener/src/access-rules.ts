@@ -2,8 +2,8 @@
 // `trust.ts` and `admission.ts` find the facts and apply the decisions.
 //
 // Example: a member runs with the image's settings and a Redis password. The etcd port has no login
-// and no setting names it, so it serves only root and the member's own user. With `--listen-etcd`
-// it serves everyone, but its clients still cannot add a member, which would receive Redis's keys.
+// and no setting names it, so it serves nobody. With `--listen-etcd` it serves everyone, but its
+// clients still cannot add a member, which would receive Redis's keys.
 
 /** What protects the cluster's data at present. */
 export interface ClusterAccess {
@@ -34,18 +34,18 @@ export interface PortAccess {
 export interface Caller {
   /** It has an admin certificate, or may open the member's Unix socket. */
   readonly isNamedAdministrator: boolean;
-  /** It is connected over loopback. */
+  /** It is connected over loopback. It may be any user, or a proxy for other machines. */
   readonly isLocal: boolean;
-  /** It is local, and runs as root or as the member's user. Both can read the data directory. */
-  readonly isOwner: boolean;
+  /** It has proved that it can read the member's files; see `local-secret.ts`. */
+  readonly hasLocalSecret?: boolean;
   readonly hasCertificate: boolean;
 }
 
-export const hasLogin = (cluster: ClusterAccess): boolean =>
+const hasLogin = (cluster: ClusterAccess): boolean =>
   cluster.requiresCertificates || cluster.logins.length > 0;
 
 /** Whether any data is closed to some client. */
-export const isSecured = (cluster: ClusterAccess): boolean =>
+export const isProtected = (cluster: ClusterAccess): boolean =>
   hasLogin(cluster) || cluster.acls.length > 0;
 
 /**
@@ -55,10 +55,36 @@ export const isSecured = (cluster: ClusterAccess): boolean =>
 export function isAdministrator(cluster: ClusterAccess, caller: Caller): boolean {
   if (caller.isNamedAdministrator) return true;
   if (cluster.namesAdministrators) return false;
-  if (caller.isOwner) return true;
+  if (caller.hasLocalSecret) return true;
   if (caller.hasCertificate) return cluster.logins.length === 0 && cluster.acls.length === 0;
-  return caller.isLocal && !isSecured(cluster);
+  return caller.isLocal && !isProtected(cluster);
 }
+
+/** As on the original servers, any client of a protocol's port may administer until this holds. */
+export const restrictsAdministration = (cluster: ClusterAccess): boolean =>
+  cluster.namesAdministrators || isProtected(cluster);
+
+/** Whether `restrictsAdministration` holds at present, or the member cannot know yet. */
+export type IsProtected = () => boolean;
+
+export interface ClientTrust {
+  /** See `isTrustedSocket`. Left out: not trusted. */
+  readonly trusted?: boolean | undefined;
+  /** The client proved a secret by its protocol's own means, which also decide what it may do. */
+  readonly authenticated?: boolean;
+}
+
+/**
+ * Whether a client of a protocol's port may change the cluster as a whole: its members, leader,
+ * alarms, options and users, or download a snapshot of it.
+ */
+export const mayAdminister = (client: ClientTrust, isRestricted?: IsProtected): boolean =>
+  client.trusted === true || client.authenticated === true || isRestricted?.() !== true;
+
+export const ADMINISTRATION_REFUSED: string =
+  'this cluster requires authentication, and this request affects the whole cluster; ' +
+  'log in with a password, present a certificate that is in --admin-names, or use the ' +
+  '`lockstep` command; see docs/reference/access.md';
 
 /**
  * For a caller that gets a protocol's data through another protocol's port, as in a snapshot. It
@@ -84,7 +110,7 @@ export function mayReadAllOf(
 
 /** Whether the admin port shows data to callers that are neither administrators nor tenants. */
 export const isAdminDataOpen = (cluster: ClusterAccess, openAdmin: boolean): boolean =>
-  openAdmin && !isSecured(cluster);
+  openAdmin && !isProtected(cluster);
 
 /** Why the port does not serve this caller, with the setting that lifts it. */
 export function portRefusal(
@@ -94,18 +120,13 @@ export function portRefusal(
 ): string | undefined {
   const hasOwnLogin = cluster.logins.includes(port.protocol);
   if (hasOwnLogin && !cluster.guests?.includes(port.protocol)) return undefined;
-  if (caller.hasCertificate || caller.isNamedAdministrator || caller.isOwner) return undefined;
-  // A member receives all data, whatever its ACLs say.
-  if (!port.isNamed && port.protocol === 'peer' && isSecured(cluster)) {
+  if (caller.hasCertificate || caller.isNamedAdministrator) return undefined;
+  // A protocol's own ACLs do not close its port, which is there to apply them.
+  const others = { ...cluster, acls: cluster.acls.filter((name) => name !== port.protocol) };
+  if (!port.isNamed && !hasOwnLogin && isProtected(others)) {
     return (
-      'the cluster has a login or ACLs, but the peer port has no certificate and no setting ' +
-      'names it; to admit members of other users there, set --listen-peer'
-    );
-  }
-  if (!port.isNamed && !hasOwnLogin && hasLogin(cluster)) {
-    return (
-      `another protocol requires a login, but the ${port.name} port has none and no setting ` +
-      `names it; to serve any client there, set --listen-${port.name}`
+      `the cluster is protected by a login or a znode ACL, but the ${port.name} port has no ` +
+      `login and no setting names it; to serve any client there, set --listen-${port.name}`
     );
   }
   if (caller.isLocal || port.remoteNeeds === undefined) return undefined;

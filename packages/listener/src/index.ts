@@ -1,20 +1,25 @@
 export { AcceptFirst } from './accept-first.ts';
 export {
+  ADMINISTRATION_REFUSED,
   type Caller,
   type ClusterAccess,
+  type IsProtected,
   isAdminDataOpen,
   isAdministrator,
-  isSecured,
+  isProtected,
+  mayAdminister,
   type PortAccess,
   portRefusal,
+  restrictsAdministration,
 } from './access-rules.ts';
 export {
   admit,
+  clusterAccess,
   enforceAccess,
-  learnTrust,
+  isTrustedSocket,
   mayReadProtocol,
   observeAccess,
-  onceTrustIsKnown,
+  reviewAccess,
 } from './admission.ts';
 export { type AdministrativeAct, type Audit, protocolCaller } from './audit.ts';
 export { Backlogs, type Consumer } from './backlogs.ts';
@@ -47,7 +52,7 @@ export {
   observeAccepts,
   type SecureAddress,
 } from './listener.ts';
-export { isLoopbackSocket, isOwnUser } from './local-user.ts';
+export { answerChallenge, CHALLENGE_HEADER, LocalSecret } from './local-secret.ts';
 export { type BudgetHolder, MemoryBudget } from './memory-budget.ts';
 export { connectionStarterOf } from './node-internals.ts';
 export { openFiles, openFilesMax } from './open-files.ts';
@@ -70,16 +75,12 @@ export {
   type TlsFiles,
 } from './tls-files.ts';
 export {
-  ADMINISTRATION_REFUSED,
+  callerOn,
   certificateNameOf,
   describeSocket,
-  type IsProtected,
   isAdministratorSocket,
   isFromForeignPage,
-  isTrustedSocket,
-  isTrustRestricted,
-  mayAdminister,
-  restrictTrust,
+  isLoopbackSocket,
 } from './trust.ts';
 export { turnAway } from './turn-away.ts';
 export { WorkQueue } from './work-queue.ts';

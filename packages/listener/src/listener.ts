@@ -65,11 +65,10 @@ export function listen(
   hasReadHooks();
   const server = createSocketServer(options, (socket) => {
     pauseFirmly(socket);
-    admit(socket, options.flag, (refusal) => {
-      if (refusal === undefined) onSocket(socket);
-      else if (options.onRefused) options.onRefused(socket, refusal);
-      else socket.destroy();
-    });
+    const refusal = admit(socket, options.flag);
+    if (refusal === undefined) onSocket(socket);
+    else if (options.onRefused) options.onRefused(socket, refusal);
+    else socket.destroy();
   });
   probeEarly(server);
   limitClients(server, options.flag.replace(/^--listen-/, ''), options.whenFull);

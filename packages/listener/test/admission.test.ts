@@ -1,47 +1,36 @@
-import { once } from 'node:events';
-import { type AddressInfo, connect, createServer, Socket } from 'node:net';
-import { afterAll, expect, it, onTestFinished } from 'vitest';
-import { admit, enforceAccess, learnTrust } from '../src/admission.ts';
-import { isTrustedSocket } from '../src/trust.ts';
+import { Socket } from 'node:net';
+import { afterAll, expect, it } from 'vitest';
+import { admit, enforceAccess, reviewAccess } from '../src/admission.ts';
 
 const logged: string[] = [];
+const logins: string[] = [];
 const stop = enforceAccess({
-  cluster: () => ({
-    namesAdministrators: false,
-    requiresCertificates: false,
-    logins: [],
-    acls: ['zookeeper'],
-  }),
+  cluster: () => ({ namesAdministrators: false, requiresCertificates: false, logins, acls: [] }),
   isInformed: () => true,
   ports: new Map([
     ['--listen-redis', { name: 'redis', protocol: 'redis', isNamed: true, remoteNeeds: 'a flag' }],
+    ['--listen-etcd', { name: 'etcd', protocol: 'etcd', isNamed: false }],
+    ['--listen-consul', { name: 'consul', protocol: 'consul', isNamed: true }],
   ]),
   onRefusal: (text) => logged.push(text),
 });
 // The policy is the process's, and other test files run in this one afterwards.
 afterAll(stop);
 
-it('admits a local client at once, and finds its user only on request', async () => {
-  const server = createServer().listen(0, '127.0.0.1');
-  await once(server, 'listening');
-  const client = connect((server.address() as AddressInfo).port, '127.0.0.1');
-  const [socket] = await once(server, 'connection');
-  onTestFinished(() => {
-    client.destroy();
-    socket.destroy();
-    server.close();
-  });
-  const refusals: unknown[] = [];
-  admit(socket, '--listen-redis', (refusal) => refusals.push(refusal));
-  expect(refusals).toEqual([undefined]);
-  expect(isTrustedSocket(socket)).toBe(false);
-  await learnTrust(socket);
-  expect(isTrustedSocket(socket)).toBe(process.platform === 'linux');
+it('refuses a socket that has lost its address, and logs nothing', () => {
+  expect(admit(new Socket(), '--listen-redis')).toContain('protected mode');
+  expect(logged).toEqual([]);
 });
 
-it('refuses a socket that has lost its address, and logs nothing', () => {
-  const refusals: unknown[] = [];
-  admit(new Socket(), '--listen-redis', (refusal) => refusals.push(refusal));
-  expect(refusals).toEqual([expect.stringContaining('protected mode')]);
-  expect(logged).toEqual([]);
+it('closes the clients of a default port after a login, and lets other work run meanwhile', async () => {
+  const crowd = Array.from({ length: 1000 }, () => new Socket());
+  const named = new Socket();
+  for (const socket of crowd) expect(admit(socket, '--listen-etcd')).toBeUndefined();
+  admit(named, '--listen-consul');
+  const stillOpen = (): number => crowd.filter(({ destroyed }) => !destroyed).length;
+  logins.push('zookeeper');
+  const reviewed = reviewAccess();
+  expect(stillOpen()).toBeGreaterThan(900);
+  await reviewed;
+  expect([stillOpen(), named.destroyed]).toEqual([0, false]);
 });

@@ -177,7 +177,10 @@ class WebSocketMesh implements Mesh {
       // Any web page may open a WebSocket. Browsers send an Origin with it, and members do not.
       verifyClient({ req }, done) {
         if (req.headers.origin !== undefined) done(false);
-        else admit(req.socket, '--listen-peer', (refusal) => done(!refusal, 403, refusal));
+        else {
+          const refusal = admit(req.socket, '--listen-peer');
+          done(!refusal, 403, refusal);
+        }
       },
       perMessageDeflate: false,
       skipUTF8Validation: true,

@@ -92,7 +92,7 @@ export const consul: Client = {
 };
 
 export const redisCall = (words: () => string[]) => (dial: Dial, secret?: string) => {
-  const commands = [...(secret ? [['AUTH', secret]] : []), words()];
+  const commands = [...(secret ? [['AUTH', ...secret.split(' ')]] : []), words()];
   let text = '';
   return exchange(dial, Buffer.concat(commands.map(encode)), (chunk) => {
     text += chunk;

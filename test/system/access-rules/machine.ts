@@ -59,8 +59,13 @@ export async function startMachine() {
   children.push(holder);
   await once(holder.stdout!, 'data');
 
-  function start(words: readonly string[], env: NodeJS.ProcessEnv = {}) {
-    const inside = ['--target', String(holder.pid), '--net', process.execPath, ...words];
+  /** `under` is a command that runs Node.js, such as `unshare`. */
+  function start(
+    words: readonly string[],
+    env: NodeJS.ProcessEnv = {},
+    under: readonly string[] = [],
+  ) {
+    const inside = ['--target', String(holder.pid), '--net', ...under, process.execPath, ...words];
     const options = { cwd: directory, env: { ...memberEnvironment(), ...env } };
     const child = spawnTied('nsenter', inside, options);
     children.push(child);
@@ -80,6 +85,8 @@ export async function startMachine() {
           () => output,
         ),
       stop: () => stop(child, 'SIGTERM'),
+      /** Resolves to the exit code. */
+      ended: async (): Promise<number> => (await ended)[0],
       async succeeded(): Promise<string> {
         if ((await ended)[0] !== 0) throw new Error(`${words.join(' ')}: ${output}`);
         return output;

@@ -48,11 +48,15 @@ const PORTS: Record<string, Row> = {
 
 type Setting = Record<string, string>;
 type AsRoot = (port: string) => Dial;
+/** Runs `lockstep` as root on the member's machine, and throws if it fails. */
+type Command = (...words: string[]) => Promise<string>;
 
 interface Way extends Protection {
   readonly settings?: Setting;
   readonly zooCfg?: string;
-  readonly enable?: (asRoot: AsRoot) => Promise<unknown>;
+  /** The command under which the member runs. */
+  readonly under?: readonly string[];
+  readonly enable?: (asRoot: AsRoot, lockstep: Command) => Promise<unknown>;
 }
 
 async function enableEtcdRoles(asRoot: AsRoot): Promise<void> {
@@ -80,6 +84,12 @@ const WAYS: Record<string, Way> = {
   nothing: {},
   "etcd's roles": ETCD_ROLES,
   'a Redis password': { logins: ['redis'], settings: { 'redis-password-file': 'secret' } },
+  // The kernel shows this member every user that its namespace does not map as its own.
+  'a Redis password, as nobody in a user namespace': {
+    logins: ['redis'],
+    settings: { 'redis-password-file': 'secret' },
+    under: ['unshare', '--map-user=65534', '--map-group=65534'],
+  },
   'a Redis ACL': { logins: ['redis'], enable: (asRoot) => setUser(asRoot('redis')) },
   "Consul's token": { logins: ['consul'], settings: { 'consul-token-file': 'secret' } },
   'a required ZooKeeper login': {
@@ -98,7 +108,7 @@ const WAYS: Record<string, Way> = {
   },
   '`lockstep auth enable`': {
     logins: ['admin', 'etcd', 'zookeeper', 'redis', 'consul'],
-    enable: (asRoot) => http(asRoot('admin'), 'POST /api/auth', { action: 'enable' }),
+    enable: (_, lockstep) => lockstep('auth', 'enable'),
   },
 };
 
@@ -115,7 +125,7 @@ const REMOTE: Caller = { where: 'remote' };
 function callersOf({ logins, hasAcl, certificates }: Way): Record<string, Caller> {
   const knows = hasAcl ? 'zookeeper' : logins?.length === 1 ? logins[0] : undefined;
   return {
-    root: ROOT,
+    'a proxy that runs as root': ROOT,
     'another local user': NOBODY,
     'another machine': REMOTE,
     ...(certificates && { 'a certificate': { ...REMOTE, hasCertificate: true } }),
@@ -150,7 +160,7 @@ async function startMember(way: Way, layout: Layout) {
     `LOCKSTEP_${name.toUpperCase().replaceAll('-', '_')}`,
     value,
   ]);
-  const member = machine.start([BIN, 'serve'], Object.fromEntries(variables));
+  const member = machine.start([BIN, 'serve'], Object.fromEntries(variables), way.under);
   await member.printed(' is ready: ');
   const dialAs = (caller: Caller, name: string) => () =>
     machine.dial({
@@ -160,15 +170,23 @@ async function startMember(way: Way, layout: Layout) {
       tls: isTls(name) ? (caller.hasCertificate ? certificate : {}) : undefined,
     });
   const asRoot = (name: string): Dial => dialAs(ROOT, name);
-  for (const key of [KEY, `/${KEY}`, `/${TENANT}`]) {
-    const protocol = key === KEY ? 'consul' : 'zookeeper';
-    const put = { action: 'put', protocol, key, value: { text: 'a value' } };
-    const token = way.adminToken ? { authorization: `Bearer ${files.token}` } : {};
-    await expect
-      .poll(() => http(asRoot('admin'), 'POST /api/key', put, token), { timeout: 60_000 })
-      .toMatchObject({ status: 200 });
-  }
-  return { machine, member, isTls, dialAs, asRoot };
+  const scheme = isTls('admin') ? 'https://' : '';
+  const connection = {
+    LOCKSTEP_ADMIN: `${scheme}127.0.0.1:7070`,
+    ...{
+      LOCKSTEP_CACERT: authority.ca,
+      LOCKSTEP_CERT: certificate.cert,
+      LOCKSTEP_KEY: certificate.key,
+    },
+    ...(way.adminToken && { LOCKSTEP_ADMIN_TOKEN: files.token }),
+  };
+  const lockstep: Command = (...words) => machine.start([BIN, ...words], connection).succeeded();
+  await Promise.all([
+    lockstep('put', KEY, 'a value', '--protocol=consul'),
+    lockstep('put', `/${KEY}`, 'a value', '--protocol=zookeeper'),
+    lockstep('put', `/${TENANT}`, 'a value', '--protocol=zookeeper'),
+  ]);
+  return { machine, member, isTls, dialAs, asRoot, lockstep };
 }
 
 it('has a row for each port', () => {
@@ -181,8 +199,9 @@ it('has a row for each port', () => {
 
 describe.runIf(hasMachines).each(Object.entries(LAYOUTS))('with %s', (_, layout) => {
   it.each(Object.entries(WAYS))('%s', { timeout: 240_000 }, async (_, way) => {
-    const { machine, isTls, dialAs, asRoot } = await startMember(way, layout);
-    await way.enable?.(asRoot);
+    const { machine, isTls, dialAs, asRoot, lockstep } = await startMember(way, layout);
+    await way.enable?.(asRoot, lockstep);
+    expect(await lockstep('get', KEY, '--protocol=consul')).toContain('a value');
     const wrong: string[] = [];
     const portOf = (name: string) => ({ hasDefault: false, ...PORTS[name]!, isTls: isTls(name) });
     async function tryPort(who: string, caller: Caller, name: string): Promise<void> {
@@ -236,52 +255,57 @@ describe.runIf(hasMachines)('a refusal', { timeout: 240_000 }, () => {
     await member.printed('set --listen-zookeeper');
   });
 
-  it('stays when an ACL only restricts the default Redis user, which root can undo', async () => {
+  it('stays when an ACL only restricts the default Redis user, which takes a password to undo', async () => {
     const { dialAs, asRoot } = await startMember({}, named);
     const setDefault = (rule: string) =>
       clients.redisCall(() => ['ACL', 'SETUSER', 'default', rule]);
+    const addUser = clients.redisCall(() => ['ACL', 'SETUSER', 'ops', 'on', `>${SECRET}`, '+@all']);
+    expect(await addUser(asRoot('redis'))).toBe(SERVED);
     expect(await setDefault('-flushall')(asRoot('redis'))).toBe(SERVED);
     expect(await clients.redis.read!(dialAs(REMOTE, 'redis'))).toMatch(/^-DENIED /);
     expect(await clients.redis.read!(dialAs(NOBODY, 'redis'))).toBe(SERVED);
-    expect(await setDefault('+@all')(dialAs(NOBODY, 'redis'))).toMatch(/^-NOPERM /);
-    expect(await setDefault('+@all')(asRoot('redis'))).toBe(SERVED);
+    expect(await setDefault('+@all')(asRoot('redis'))).toMatch(/^-NOPERM /);
+    expect(await setDefault('+@all')(asRoot('redis'), `ops ${SECRET}`)).toBe(SERVED);
   });
 
-  it("of ZooKeeper's reconfig is for other local users, and not for root", async () => {
+  it("of ZooKeeper's reconfig is also for root", async () => {
     const way = { ...WAYS['a Redis password'], zooCfg: 'reconfigEnabled=true\nskipACL=yes' };
     const { dialAs, asRoot } = await startMember(way, named);
     const joining = Buffer.from('server.9=127.0.0.1:2888:3888:observer;2182');
     const sent = [Buffer.from([0, 0, 0, joining.length]), joining, Buffer.alloc(16, 0xff)];
     const reconfig = clients.zookeeperCall(RECONFIG, () => Buffer.concat(sent));
     expect(await reconfig(dialAs(NOBODY, 'zookeeper'))).toBe('error -102');
-    expect(await reconfig(asRoot('zookeeper'))).toBe(SERVED);
+    expect(await reconfig(asRoot('zookeeper'))).toBe('error -102');
+    const open = await startMember({ zooCfg: way.zooCfg }, named);
+    expect(await reconfig(open.dialAs(NOBODY, 'zookeeper'))).toBe(SERVED);
   });
 
-  it("also ends the connections that were open before the login, but not root's", async () => {
-    const { dialAs, asRoot } = await startMember({}, image);
-    const watch = 'GET /api/watch?protocol=redis HTTP/1.1\r\nHost: localhost\r\n\r\n';
-    async function opened(caller: Caller, name: string, sent: string) {
-      const socket = await dialAs(caller, name)();
-      const seen = { text: '', isClosed: false };
-      socket.on('data', (chunk) => (seen.text += chunk)).on('close', () => (seen.isClosed = true));
-      socket.write(sent);
-      await expect.poll(() => seen.text, { timeout: 60_000 }).toMatch(/PONG|200 OK/);
-      return { socket, seen };
-    }
-    const strangers = [
-      await opened(REMOTE, 'redis', 'PING\r\n'),
-      await opened(NOBODY, 'redis', 'PING\r\n'),
-      await opened(NOBODY, 'admin', watch),
-    ];
-    const [redis, admin] = [
-      await opened(ROOT, 'redis', 'PING\r\n'),
-      await opened(ROOT, 'admin', watch),
-    ];
-    await enableEtcdRoles(asRoot);
-    await expect
-      .poll(() => strangers.map(({ seen }) => seen.isClosed), { timeout: 60_000 })
-      .toEqual([true, true, true]);
-    redis.socket.write('SET later 1\r\n');
-    await expect.poll(() => admin.seen.text, { timeout: 60_000 }).toContain('later');
-  });
+  it.each(["etcd's roles", 'a znode ACL', '`lockstep auth enable`'])(
+    'also ends the connections that were open before %s',
+    async (way) => {
+      const { dialAs, asRoot, lockstep } = await startMember({}, image);
+      const watch = 'GET /api/watch?protocol=redis HTTP/1.1\r\nHost: localhost\r\n\r\n';
+      async function opened(caller: Caller, name: string, sent: string) {
+        const socket = await dialAs(caller, name)();
+        const seen = { text: '', isClosed: false };
+        socket
+          .on('data', (chunk) => (seen.text += chunk))
+          .on('close', () => (seen.isClosed = true));
+        socket.write(sent);
+        await expect.poll(() => seen.text, { timeout: 60_000 }).toMatch(/PONG|200 OK/);
+        return { socket, seen };
+      }
+      const strangers = [
+        await opened(REMOTE, 'redis', 'PING\r\n'),
+        await opened(NOBODY, 'redis', 'PING\r\n'),
+        await opened(NOBODY, 'admin', watch),
+        await opened(ROOT, 'redis', 'PING\r\n'),
+        await opened(ROOT, 'admin', watch),
+      ];
+      await WAYS[way]!.enable!(asRoot, lockstep);
+      await expect
+        .poll(() => strangers.filter(({ seen }) => !seen.isClosed), { timeout: 60_000 })
+        .toEqual([]);
+    },
+  );
 });

@@ -18,6 +18,7 @@ export interface Layout {
 }
 
 export interface Caller {
+  /** `root` is also a proxy that runs as root. No caller here has the local secret. */
   readonly where: 'root' | 'local' | 'remote';
   /** It presents a certificate where it is asked for one. */
   readonly hasCertificate?: boolean;
@@ -37,9 +38,8 @@ const needsCertificate = ({ certificates }: Protection, port: Port) => certifica
 
 function administers(protection: Protection, port: Port, { where }: Caller): boolean {
   if (protection.adminToken) return false;
-  if (where === 'root') return true;
   if (needsCertificate(protection, port)) return !protection.logins && !protection.hasAcl;
-  return where === 'local' && !isProtected(protection);
+  return where !== 'remote' && !isProtected(protection);
 }
 
 export function isServed(
@@ -57,15 +57,14 @@ export function isServed(
   if (protection.hasAcl && port.protocol === 'zookeeper' && action !== 'fill' && !hasSecret)
     return false;
   // Rule 2
-  if (!isCertified && caller.where !== 'root') {
-    if (hasLogin(protection) && port.hasDefault && !layout.namesPorts) return false;
+  if (!isCertified) {
+    const isForOthers =
+      port.protocol === 'zookeeper' ? hasLogin(protection) : isProtected(protection);
+    if (isForOthers && port.hasDefault && !layout.namesPorts) return false;
     if (port.protocol === 'redis' && layout.protectedMode && caller.where === 'remote')
       return false;
   }
-  if (port.protocol === 'peer') {
-    if (layout.namesPorts || caller.where === 'root') return true;
-    return caller.where === 'local' && !isProtected(protection);
-  }
+  if (port.protocol === 'peer') return layout.namesPorts || caller.where !== 'remote';
   // Rule 1 again: a snapshot has every protocol's data.
   if (action !== 'save' || administers(protection, port, caller)) return true;
   return !isProtected(protection) && !protection.adminToken;

@@ -1,7 +1,9 @@
 import type { VNode } from 'preact';
 import { useLayoutEffect, useRef, useState } from 'preact/hooks';
 import type { RequestError } from '../client/requests.ts';
-import { logIn } from '../state/access.ts';
+import { linkError, logIn } from '../state/access.ts';
+import { useStore } from '../state/store.ts';
+import { Command } from '../widgets/command.tsx';
 import { Failure } from '../widgets/placeholder.tsx';
 
 /** The form has a Cancel button if `onClose` is given. */
@@ -46,16 +48,15 @@ export function LoginForm({ onClose }: { readonly onClose?: () => void }): VNode
   );
 }
 
-export const LoginPage = ({ canLogIn }: { readonly canLogIn: boolean }): VNode => (
-  <div class="login card">
-    <h1>{canLogIn ? 'Log in to Lockstep' : 'This member needs authentication'}</h1>
-    {canLogIn ? (
-      <LoginForm />
-    ) : (
-      <p>
-        It has no admin token. Open the console on the member's own machine or through an SSH
-        tunnel, present an admin certificate, or start the member with an admin token.
-      </p>
-    )}
-  </div>
-);
+export function LoginPage({ canLogIn }: { readonly canLogIn: boolean }): VNode {
+  const error = useStore(linkError).value;
+  return (
+    <div class="login card">
+      <h1>{canLogIn ? 'Log in to Lockstep' : 'This member needs authentication'}</h1>
+      {error && <Failure error={error} />}
+      {canLogIn && <LoginForm />}
+      <p>An administrator gets a link that logs in with this command:</p>
+      <Command text="lockstep console" />
+    </div>
+  );
+}

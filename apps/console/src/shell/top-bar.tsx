@@ -48,7 +48,7 @@ function Navigation({ current }: { readonly current: Page }): VNode {
 
 function Account(): VNode | null {
   const view = useStore(access).value;
-  if (!view?.mayRead || !view.canLogIn) return null;
+  if (!view?.mayRead || !(view.canLogIn || view.loggedIn)) return null;
   const leave = (): Promise<void> =>
     logOut().catch((error: Error) => showToast(`Still logged in: ${error.message}.`));
   return (

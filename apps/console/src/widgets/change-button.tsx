@@ -18,7 +18,7 @@ export function ChangeButton({ refusal, onClick, children }: Props): VNode {
   if (refusal !== undefined) obstacle = refusal;
   else if (!isCurrent) obstacle = 'Needs a member with a quorum';
   else if (tenant !== undefined) obstacle = 'Needs an administrator';
-  else if (!mayChange && !canLogIn) obstacle = 'Needs a local connection or an admin certificate';
+  else if (!mayChange && !canLogIn) obstacle = 'Needs the link from `lockstep console`';
   return (
     <span class="change">
       <button

@@ -1,12 +1,21 @@
 // The facts for the listener's access rules, from this member's settings and the cluster's state.
-import { type ClusterAccess, enforceAccess, type PortAccess, RefusalLog } from '@lockstep/listener';
-import type { Replica } from '@lockstep/replica';
+import {
+  type ClusterAccess,
+  enforceAccess,
+  type PortAccess,
+  RefusalLog,
+  reviewAccess,
+} from '@lockstep/listener';
+import { backgroundSink, type Replica } from '@lockstep/replica';
 import type { StateView } from '@lockstep/state-machine';
 import { tenantsOf } from '@lockstep/tenants';
 import { addressesOf, isWildcard, parseAddress } from '../settings/option-value.ts';
 import type { Settings } from '../settings/settings.ts';
 import type { ZooCfg } from '../settings/zoo-cfg.ts';
 import type { Registration } from './registration.ts';
+
+/** A busy member compares its logins and ACLs this often, and not after each transaction. */
+const REVIEW_MS = 50;
 
 export interface AccessSettings {
   readonly adapters: readonly Registration[];
@@ -74,4 +83,23 @@ export function startAccessPolicy(
     onRefusal: (text) => refusals.add(text),
   });
   return cluster;
+}
+
+/** Judges the open connections again when a transaction or a snapshot changes a login or an ACL. */
+export function followAccess(replica: Replica, cluster: () => ClusterAccess): void {
+  let seen = '';
+  let isDue = false;
+  const compare = (): void => {
+    isDue = false;
+    const now = JSON.stringify(cluster());
+    if (now !== seen) void reviewAccess();
+    seen = now;
+  };
+  const changed = (): void => {
+    if (!isDue) setTimeout(compare, REVIEW_MS).unref();
+    isDue = true;
+  };
+  replica.subscribe(backgroundSink({ transaction: changed, skipped: changed }));
+  // The peer port was open while the data loaded.
+  compare();
 }

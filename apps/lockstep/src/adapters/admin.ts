@@ -19,6 +19,7 @@ import {
   tenantFindingsRoute,
   tenantMetrics,
   tenantRoutes,
+  ticketRoute,
   usageRoute,
   WaitMonitor,
   WorkMonitor,
@@ -43,7 +44,7 @@ export function adminAccess({
   log,
 }: Pick<MemberContext, 'settings' | 'security' | 'log'>): Pick<
   AdminOptions,
-  'names' | 'token' | 'onWrongToken'
+  'names' | 'token' | 'localSecret' | 'onWrongToken'
 > {
   const known = [
     ...addressesOf(settings['listen-admin']),
@@ -57,6 +58,7 @@ export function adminAccess({
   return {
     names,
     token: security.adminToken,
+    localSecret: security.localSecret,
     onWrongToken: (caller: string) => refusals.add(`Refused a wrong admin token from ${caller}.`),
   };
 }
@@ -127,6 +129,7 @@ export function adminContents(
     routes: [
       clusterRoute(member.monitor),
       finalizeRoute(replica),
+      ticketRoute,
       backupRoute(() => member.monitor.view()),
       ...keyRoutes(replica, protocols),
       usageRoute(replica, protocols),

@@ -94,6 +94,7 @@ async function open(
     clientsMax: Number(settings['redis-max-clients']),
     sentinelName: settings['redis-sentinel-name'],
     sentinelNoAuth: settings['redis-sentinel-no-auth'] === 'true',
+    protectedMode: settings['redis-protected-mode'] === 'yes',
     log: (level, text) =>
       log[SCRIPT_LOG_LEVELS[level] ?? 'info'](`redis: ${utf8Text(fromByteString(text))}`),
     isProtected,

@@ -40,6 +40,16 @@ export function declareCluster(program: Command): void {
     );
 
   program
+    .command('console')
+    .description("Print a link that logs in to a member's web console as an administrator.")
+    .addOption(adminOption())
+    .addOption(outputOption())
+    .action(async ({ admin, json }: AdminFlags) => {
+      const { printConsoleLink } = await import('../commands/cluster/console.ts');
+      await printConsoleLink(admin, json === true);
+    });
+
+  program
     .command('probe')
     .description('Exit with 0 if a member passes a health check. For probes that cannot use TLS.')
     .addArgument(new Argument('<check>').choices(['livez', 'readyz', 'health']))

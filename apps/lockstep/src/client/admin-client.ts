@@ -15,6 +15,7 @@ import {
 import { adminTokenFor, memberSecurity } from './credentials.ts';
 import { withDeadline } from './deadline.ts';
 import { openHttp, textOf } from './http-client.ts';
+import { openWithLocalLogin } from './local-login.ts';
 
 export { trustMembers } from './credentials.ts';
 
@@ -207,7 +208,8 @@ async function openOne(
   try {
     return await withDeadline(withinMs + uploadMs, async (late) => {
       const signal = cancel === undefined ? late : AbortSignal.any([late, cancel]);
-      const response = await openHttp(url, { signal, body, lookup, ...credentials });
+      const open = credentials.token === undefined ? openWithLocalLogin : openHttp;
+      const response = await open(url, { signal, body, lookup, ...credentials });
       const { statusCode = 0, headers } = response;
       if (statusCode !== 200) throw failureOfAnswer(address, statusCode, await textOf(response));
       if (!headers['content-type']?.startsWith('text/html')) return response;

@@ -1,4 +1,9 @@
-import { type IncomingMessage, type RequestOptions, request as requestPlain } from 'node:http';
+import {
+  type Agent,
+  type IncomingMessage,
+  type RequestOptions,
+  request as requestPlain,
+} from 'node:http';
 import { request as requestSecure } from 'node:https';
 import type { ConnectionOptions } from 'node:tls';
 
@@ -11,6 +16,10 @@ export interface HttpQuestion {
   readonly security?: ConnectionOptions | undefined;
   /** Sent as `Authorization: Bearer`. */
   readonly token?: string | undefined;
+  /** The whole header, in place of `token`. */
+  readonly authorization?: string;
+  /** Defaults to a new connection. */
+  readonly agent?: Agent;
   /** Defaults to `dns.lookup`. */
   readonly lookup?: RequestOptions['lookup'];
 }
@@ -38,16 +47,17 @@ export async function textOf(response: IncomingMessage): Promise<string> {
 
 /** Like `askHttp`, but returns the response as a stream. */
 export function openHttp(url: string, question: HttpQuestion): Promise<IncomingMessage> {
-  const { signal, body, security, token, lookup } = question;
+  const { signal, body, security, token, lookup, agent = false } = question;
+  const { authorization = token && `Bearer ${token}` } = question;
   const text = body === undefined ? undefined : JSON.stringify(body);
   const options: RequestOptions = {
     signal,
-    agent: false,
+    agent,
     lookup,
     method: text === undefined ? 'GET' : 'POST',
     headers: {
       ...(text !== undefined && { 'content-type': 'application/json' }),
-      ...(token !== undefined && { authorization: `Bearer ${token}` }),
+      ...(authorization !== undefined && { authorization }),
     },
   };
   return new Promise((resolve, reject) => {

@@ -19,6 +19,7 @@ import { shellWord } from '../client/output.ts';
 const OWN = [
   /^(identity\.json.*|history|images|lock|term-[12].*|wal|(wal|retired)-[\da-f]+)$/,
   /^(rejected\.txt|replaced\.json|apply-failure\.json|bootstrap-until|closed-port-\w+)$/,
+  /^local-secret$/,
 ];
 const isOwn = (name: string): boolean => OWN.some((pattern) => pattern.test(name));
 

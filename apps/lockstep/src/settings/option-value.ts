@@ -5,7 +5,7 @@ import { expandHome } from './text-file.ts';
 export type Value =
   | { readonly kind: 'text' }
   | { readonly kind: 'name' }
-  | { readonly kind: 'path' }
+  | { readonly kind: 'path'; readonly optional?: true }
   | { readonly kind: 'file' }
   | { readonly kind: 'list' }
   | { readonly kind: 'switch' }
@@ -169,7 +169,7 @@ function isAccepted(type: Value, text: string): boolean {
     case 'name':
       return /^[A-Za-z0-9._-]{1,64}$/.test(text);
     case 'path':
-      return text !== '';
+      return text !== '' || type.optional === true;
     case 'cluster':
       return text === '' || parseCluster(text) !== undefined || isListOfUrls(text);
     case 'address':

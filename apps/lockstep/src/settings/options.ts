@@ -483,6 +483,13 @@ export const OPTIONS = [
   ),
   file('admin-ca-file', 'CA that issues admin certificates (PEM). Other clients are not admins.'),
   list('admin-names', 'Common names of the client certificates that may administer the cluster.'),
+  {
+    name: 'local-secret-dir',
+    type: { kind: 'path', optional: true },
+    default: '',
+    scope: 'member',
+    doc: "Directory for the secret that logs in root and the member's user, if not --data-dir.",
+  },
   list('metrics-names', "Common names of the only client certificates that get tenants' metrics."),
   {
     name: 'auth-token',

@@ -2,6 +2,8 @@ import type { SecureVersion } from 'node:tls';
 import {
   type CredentialOptions,
   Credentials,
+  LocalSecret,
+  RefusalLog,
   type Secrets,
   type SecureAddress,
   type TlsFile,
@@ -72,6 +74,8 @@ export interface Security {
   readonly adminToken?: string | Secrets | undefined;
   /** Whether there is an admin token, CA or name list. */
   readonly namesAdministrators?: boolean;
+  /** Undefined if the member names its administrators, or has no admin port. */
+  readonly localSecret?: LocalSecret | undefined;
 }
 
 /** Reads the certificates that the options name. Throws INVALID_OPTION. */
@@ -88,12 +92,14 @@ export function openSecurity(
   const clients = open(settings, CLIENTS, log, stores, administrators);
   const isOptional =
     clients?.asksClients === true ? adminToken !== undefined : settings['admin-ca-file'] !== '';
+  const namesAdministrators = hasCertificates || adminToken !== undefined;
   const security = {
     clients,
     peers: open(settings, PEERS, log, stores, { member: { clients, host: peerHostOf(settings) } }),
     admin: isOptional ? clients?.withOptionalCertificate() : undefined,
     adminToken,
-    namesAdministrators: hasCertificates || adminToken !== undefined,
+    namesAdministrators,
+    localSecret: namesAdministrators ? undefined : localSecretOf(settings, log),
   };
   const isPlain = /^(?!https:|none$)/.test(settings['listen-admin']);
   if (hasCertificates && adminToken === undefined && isPlain) {
@@ -109,6 +115,16 @@ export function openSecurity(
     throw new LockstepError('INVALID_OPTION', `--${name}`, settings[name], why);
   }
   return security;
+}
+
+function localSecretOf(settings: Settings, log: SettingsLog): LocalSecret | undefined {
+  if (settings['listen-admin'] === 'none') return undefined;
+  const warnings = new RefusalLog(
+    (text) => log.warn(text),
+    () => performance.now(),
+  );
+  const directory = settings['local-secret-dir'] || settings['data-dir'];
+  return new LocalSecret(directory, (text) => warnings.add(text));
 }
 
 /** Undefined if the flags give only a wildcard address. */

@@ -1,5 +1,5 @@
 // Each kind of protection, around a key and a lock whose values contain SECRET.
-import { isSecured } from '@lockstep/listener';
+import { isProtected } from '@lockstep/listener';
 import { FEATURE_LEVEL } from '@lockstep/state-machine';
 import { addTenant } from '@lockstep/tenants/testing';
 import { expect, onTestFinished, vi } from 'vitest';
@@ -99,7 +99,7 @@ export async function protectedMember({ protocol, outsider, flags, acl, enable }
   const settings = { ...readServeSettings({}, {}).settings, ...flags };
   const given = { adapters: ADAPTERS, settings, namesAdministrators: true, unnamedPorts: [] };
   // With a token, a local caller has no more rights than a remote one.
-  const guarded = (): boolean => isSecured(clusterAccessOf(given, member.state));
+  const guarded = (): boolean => isProtected(clusterAccessOf(given, member.state));
   const member = await operatedMember([], { token: ADMIN_TOKEN, guarded }, FEATURE_LEVEL);
   const prefixes = acl ? [{ space: protocol, prefix: '/pay/', isReadOnly: true }] : [];
   const tenants = outsider && {

@@ -157,12 +157,7 @@ function gate(server: EtcdServer, route: Route): Gate {
       if (error !== undefined) refused(rpcError(error));
       // Authentication may have been turned off while the token was checked.
       else if (caller !== ANONYMOUS || isAllowed(request, call)) admitted();
-      else {
-        const decide = (): void =>
-          isAllowed(request, call) ? admitted() : refused(NOT_AN_ADMINISTRATOR);
-        if (call.connection?.learnTrust === undefined) decide();
-        else void call.connection.learnTrust().then(decide);
-      }
+      else refused(NOT_AN_ADMINISTRATOR);
     });
   };
 }

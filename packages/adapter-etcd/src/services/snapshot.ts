@@ -48,12 +48,12 @@ function streamCheckpoint(server: EtcdServer, call: Output<SnapshotResponse>): v
 }
 
 /** It is all or none, because the state also has what protocols share, such as bridged locks. */
-async function getsAllProtocols({ settings }: EtcdServer, { connection }: Call): Promise<boolean> {
+function getsAllProtocols({ settings }: EtcdServer, { connection }: Call): boolean {
   const { otherProtocols } = settings;
   if (otherProtocols === undefined) return false;
   const closed: string[] = [];
   for (const name of otherProtocols.used())
-    if (!(await connection?.mayReadProtocol?.(name))) closed.push(name);
+    if (!connection?.mayReadProtocol?.(name)) closed.push(name);
   otherProtocols.saved(closed);
   return closed.length === 0;
 }
@@ -82,9 +82,9 @@ class SnapshotStream {
   }
 
   /** The first pass measures the size, which the first message needs. The second pass sends. */
-  async run(getsState: () => Promise<boolean>): Promise<void> {
+  async run(getsState: () => boolean): Promise<void> {
     try {
-      const hasState = await getsState();
+      const hasState = getsState();
       const pages = await this.#write(0, () => {});
       const stateBytes = hasState ? await this.#writeState(() => {}) : 0;
       this.#remainingBytes = pages * PAGE_BYTES + stateBytes;

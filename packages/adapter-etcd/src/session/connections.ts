@@ -3,7 +3,6 @@ import {
   certificateNameOf,
   httpBytesOf,
   isAdministratorSocket,
-  learnTrust,
   mayReadProtocol,
 } from '@lockstep/listener';
 import { unmappedIp } from '@lockstep/model';
@@ -26,7 +25,6 @@ export function register(server: EtcdServer, socket: Socket): ClientConnection {
   connection.certificateName = certificateName;
   connection.isAdministrator = isAdministratorSocket(socket);
   connection.mayReadProtocol = (protocol) => mayReadProtocol(socket, protocol);
-  connection.learnTrust = () => learnTrust(socket);
   if (connection.isAdministrator) server.identity.gate.exempt(connection.client);
   connections.set(socket, connection);
   socket.once('close', () => connection.hungUp());

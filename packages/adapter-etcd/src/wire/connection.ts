@@ -43,8 +43,7 @@ export class ClientConnection {
   certificateName: string | undefined;
   isAdministrator = false;
   /** Whether a snapshot may give its client this protocol's data. */
-  mayReadProtocol: ((protocol: string) => Promise<boolean>) | undefined;
-  learnTrust: (() => Promise<void>) | undefined;
+  mayReadProtocol: ((protocol: string) => boolean) | undefined;
   /** Why the access rules refuse its calls. Health checks and metrics are still answered. */
   refusal: string | undefined;
   /** The memory of its calls and watchers, which they keep current. */

@@ -7,7 +7,7 @@ import { type ClientIdentity, hasFlag } from '../state/command.ts';
 import type { Request } from '../wire/codec.ts';
 import { type ErrorReply, error } from '../wire/reply.ts';
 
-export const NOT_AN_ADMINISTRATOR: ErrorReply = error(`NOPERM ${ADMINISTRATION_REFUSED}`);
+const NOT_AN_ADMINISTRATOR: ErrorReply = error(`NOPERM ${ADMINISTRATION_REFUSED}`);
 
 /** Refuses a command that changes the whole cluster to a client that may not administer it. */
 export function administrationRefusal(

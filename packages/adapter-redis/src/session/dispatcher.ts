@@ -7,7 +7,7 @@ import type { WatchedKey } from '../state/watched-key.ts';
 import type { Request, RequestParser } from '../wire/codec.ts';
 import { tooLarge } from '../wire/errors.ts';
 import { error, NULL_ARRAY } from '../wire/reply.ts';
-import { mayRunScript, NOT_AN_ADMINISTRATOR, withAdminRight } from './administration.ts';
+import { mayRunScript, withAdminRight } from './administration.ts';
 import { admit, EXEC_ABORT, isErrorReply, onlyReads, RUNS_IN_MULTI, reject } from './admission.ts';
 import type { Authentication } from './authentication.ts';
 import { LoggedCall, NO_COMMAND, ReadBatch, ReadCall } from './call.ts';
@@ -94,7 +94,6 @@ export class Dispatcher {
       return false;
     }
     if (isErrorReply(spec)) {
-      if (spec === NOT_AN_ADMINISTRATOR && this.#preconditions.awaitsTrust()) return false;
       this.#calls.answer(
         NO_COMMAND,
         this.#preconditions.failure ?? reject(session, request, spec),

@@ -4,7 +4,6 @@ import { maySee } from '../local/session-options.ts';
 import type { Request } from '../wire/codec.ts';
 import { replyOf } from '../wire/errors.ts';
 import type { Reply } from '../wire/reply.ts';
-import type { Wire } from '../wire/wire.ts';
 import type { Multi } from './multi.ts';
 import type { RedisServer } from './server.ts';
 
@@ -25,12 +24,10 @@ export class Preconditions {
   /** The request's reply, if its read index failed. */
   failure: Reply | undefined;
   #hasWaited = false;
-  #learnTrust: Wire['learnTrust'];
   readonly #session: WaitingSession;
   readonly #core: RedisServer;
 
-  constructor(session: WaitingSession, core: RedisServer, wire: Wire) {
-    this.#learnTrust = wire.learnTrust;
+  constructor(session: WaitingSession, core: RedisServer) {
     this.#session = session;
     this.#core = core;
   }
@@ -59,16 +56,6 @@ export class Preconditions {
         else this.#afterWaiting(reply);
       },
     });
-  }
-
-  /** Before its first refusal for lack of trust, a connection waits until its user is known. */
-  awaitsTrust(): boolean {
-    const learnt = this.#learnTrust?.();
-    if (learnt === undefined) return false;
-    this.#learnTrust = undefined;
-    this.isWaiting = true;
-    void learnt.then(() => this.#session.resume());
-    return true;
   }
 
   /** The conditions of an admitted command. */

@@ -79,6 +79,7 @@ export interface RedisServerSettings {
   /** Default: `mymaster`. */
   readonly sentinelName?: ByteString;
   readonly sentinelNoAuth?: boolean | undefined;
+  readonly protectedMode?: boolean | undefined;
   readonly masterPort?: ServerContext['masterPort'];
   readonly hasMixedTls?: ServerContext['hasMixedTls'];
   readonly clientsMax: number;
@@ -147,7 +148,9 @@ export class RedisServer implements EventSink {
     this.largeCommands = LargeCommands.of(replica, clock);
     this.requestMemory = new RequestMemory(clock, () => requestMemoryLimits(replica.state));
     this.#pubsub = new PubSub(replica.member, () => subscriptionsOf(replica.state));
-    const settings = initialSettings(port).set('maxclients', String(options.clientsMax));
+    const settings = initialSettings(port)
+      .set('maxclients', String(options.clientsMax))
+      .set('protected-mode', options.protectedMode ? 'yes' : 'no');
     const statistics: ServerStatistics = {
       connections: 0,
       rejectedConnections: 0,

@@ -101,7 +101,7 @@ export class Session implements ClientSession, Consumer {
     this.#lease = new SessionLease(server, core.memberLease, this);
     this.#core = core;
     this.#auth = new Authentication(this, wire);
-    this.#preconditions = new Preconditions(this, core, wire);
+    this.#preconditions = new Preconditions(this, core);
     this.#wire = wire;
     const client = core.clients.connect(connectionOf(this, wire.certificateName));
     this.flow = client.newFlow();

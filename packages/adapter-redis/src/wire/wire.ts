@@ -8,7 +8,6 @@ export interface Wire {
   readonly localAddress: string;
   /** See `isTrustedSocket`. It changes when a protocol gets a login. */
   isTrusted?(): boolean;
-  learnTrust?(): Promise<void>;
   /** The common name in the client's verified certificate. */
   readonly certificateName?: string | undefined;
   /** See `isAdministratorSocket`. */

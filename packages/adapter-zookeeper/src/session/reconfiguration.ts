@@ -45,17 +45,14 @@ export function reconfigure(session: Caller, request: ReconfigRequest, pending: 
     end(ErrorCode.ReconfigDisabled);
     return;
   }
-  const start = (): void =>
-    replica.readIndex({
-      reached: () => {
-        const changes = changesOf(session, request);
-        if (typeof changes === 'number') end(changes);
-        else applyInOrder(session, changes, pending);
-      },
-      failed: (error) => pending.failed(error),
-    });
-  if (session.wire.learnTrust === undefined) start();
-  else void session.wire.learnTrust().then(start);
+  replica.readIndex({
+    reached: () => {
+      const changes = changesOf(session, request);
+      if (typeof changes === 'number') end(changes);
+      else applyInOrder(session, changes, pending);
+    },
+    failed: (error) => pending.failed(error),
+  });
 }
 
 /** The changes to make, or an error code. The checks run in ZooKeeper's order. */

@@ -13,7 +13,6 @@ export interface Wire {
   readonly isAdministrator?: boolean | undefined;
   /** See `isTrustedSocket`. It changes when a protocol gets a login. */
   isTrusted?(): boolean;
-  learnTrust?(): Promise<void>;
   /** Writes all chunks together. The caller must not modify them afterwards. */
   write(chunks: readonly Uint8Array[]): void;
   /** Closes once everything written is sent. */

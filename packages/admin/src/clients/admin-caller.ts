@@ -11,9 +11,8 @@ export class AdminCaller implements Caller {
   readonly #request: IncomingMessage;
 
   constructor(request: IncomingMessage, reason: string | undefined) {
-    const proof = tokenOf(request)?.proofOf(request);
     this.client = clientOf(request.socket);
-    this.login = proof && (proof === 'bearer' ? 'admin token' : 'console login');
+    this.login = tokenOf(request)?.proofOf(request);
     this.reason = reason;
     this.#request = request;
   }

@@ -120,7 +120,7 @@ export interface AuthRequest {
 export interface AuthStatus extends ClientGroups {
   readonly enabled: boolean;
   readonly tenants: number;
-  /** No administrators are named, so root and the member's own user administer over loopback. */
+  /** No administrators are named, so root and the member's user administer, by the local secret. */
   readonly trustsLoopback: boolean;
   readonly changed?: boolean;
 }

@@ -1,9 +1,4 @@
-import {
-  certificateNameOf,
-  isAdministratorSocket,
-  isOwnUser,
-  isTrustRestricted,
-} from '@lockstep/listener';
+import { certificateNameOf, clusterAccess, isAdministratorSocket } from '@lockstep/listener';
 import { type Clock, LockstepError, printable, type Random } from '@lockstep/model';
 import { caughtUp, type Replica, submitted } from '@lockstep/replica';
 import {
@@ -25,7 +20,7 @@ import {
 } from '@lockstep/tenants';
 import { type AdministrativeAct, reasonOf } from '../audit.ts';
 import type { MemberCalls } from '../clients/member-calls.ts';
-import { isTrustedUnnamed, NAME_ADMINISTRATORS } from '../guard.ts';
+import { isTrustedUnnamed, NAME_ADMINISTRATORS, offerLocalLogin } from '../guard.ts';
 import { inSlices } from '../replica-calls.ts';
 import { type ApiCall, ApiError } from '../route.ts';
 import type { TenantReply } from './api.ts';
@@ -115,8 +110,8 @@ export class TenantChanges {
   /** Resolves to whether anything changed. */
   async setAuth(call: ApiCall, action: 'enable' | 'disable'): Promise<boolean> {
     await this.#prepare(action === 'enable');
-    const { request } = call;
-    if (action === 'enable' && isTrustedUnnamed(request) && !(await isOwnUser(request.socket))) {
+    if (action === 'enable' && isTrustedUnnamed(call.request)) {
+      offerLocalLogin(call.response);
       const why =
         'this would lock you out: afterwards, a local connection or an ordinary client ' +
         'certificate no longer makes an administrator';
@@ -150,7 +145,8 @@ export class TenantChanges {
     const { ports, verifiesCertificates } = this.#options;
     if (!removed.some(({ kind }) => kind === 'certificate')) return;
     const { requiresLogin } = gateOf(this.#replica, ports.clock);
-    if (requiresLogin || isTrustRestricted() || verifiesCertificates?.() === false) return;
+    const { namesAdministrators } = clusterAccess();
+    if (requiresLogin || namesAdministrators || verifiesCertificates?.() === false) return;
     throw new ApiError(
       409,
       "the removed certificates could then administer the cluster, like all that are no tenant's",

@@ -1,4 +1,4 @@
-import { isTrustRestricted } from '@lockstep/listener';
+import { clusterAccess } from '@lockstep/listener';
 import { caughtUp, memberName } from '@lockstep/replica';
 import { gateOf, tenantsOf, unknownTenant } from '@lockstep/tenants';
 import { type ApiCall, ApiError, type ApiRoute } from '../route.ts';
@@ -75,7 +75,7 @@ export function tenantRoutes(options: TenantRouteOptions): ApiRoute[] {
   async function authStatus(): Promise<AuthStatus> {
     await caughtUp(replica);
     const tenants = tenantsOf(replica.state).size;
-    const trustsLoopback = !isTrustRestricted();
+    const trustsLoopback = !clusterAccess().namesAdministrators;
     return { enabled: gate.requiresLogin, tenants, trustsLoopback, ...(await clientsOf(null)) };
   }
 

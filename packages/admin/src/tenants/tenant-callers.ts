@@ -1,21 +1,15 @@
 // Which requests to the admin port come from a tenant. A tenant is never an administrator.
 import type { IncomingMessage, ServerResponse } from 'node:http';
-import {
-  certificateNameOf,
-  isAdministratorSocket,
-  isOwnUser,
-  onceTrustIsKnown,
-} from '@lockstep/listener';
+import { certificateNameOf, isAdministratorSocket } from '@lockstep/listener';
 import type { Clock, Principal } from '@lockstep/model';
 import type { Replica } from '@lockstep/replica';
 import { gateOf, type TenantGate, tenantOf } from '@lockstep/tenants';
 import { bearerOf } from '../admin-token.ts';
 import { clientOf } from '../clients/admin-client.ts';
 import {
-  distrust,
   type HttpFailure,
   isSensitive,
-  isTrustedUnnamed,
+  isTrusted,
   setTenant,
   tenantOfRequest,
   tokenOf,
@@ -23,9 +17,6 @@ import {
 import { TenantLogins } from './tenant-logins.ts';
 
 export const WRONG_SECRET = { error: 'the tenant secret is wrong or revoked' };
-
-/** Their answers are the same for every caller. */
-const HEALTH = /^\/(health|livez|readyz)$/;
 
 type Done = (refusal?: HttpFailure) => void;
 
@@ -47,17 +38,12 @@ export class TenantCallers {
   identify(request: IncomingMessage, response: ServerResponse, done: Done): void {
     const secret = bearerOf(request);
     const proof = tokenOf(request)?.proofOf(request);
-    if (proof !== 'bearer' && secret !== undefined && this.gate.claims(secret)) {
+    if (proof !== 'admin token' && secret !== undefined && this.gate.claims(secret)) {
       this.check(request, secret, (principal) =>
         done(principal === undefined ? [401, WRONG_SECRET] : this.admit(request, principal)),
       );
     } else if (proof !== undefined) done(this.admit(request, undefined));
-    else {
-      const admit = (): void => this.#admitWithoutSecret(request, response, done);
-      this.#onceInformed(request, done, () =>
-        HEALTH.test(request.url ?? '/') ? admit() : onceTrustIsKnown(request.socket, admit),
-      );
-    }
+    else this.#onceInformed(request, done, () => this.#admitWithoutSecret(request, response, done));
   }
 
   /** A member that has not joined knows neither the tenants nor whether a login is required. */
@@ -72,9 +58,8 @@ export class TenantCallers {
     // `/api/cluster` must answer without a quorum, and has no clients' data yet.
     const isHarmless = path === '/api/cluster' || !isSensitive(request, path);
     if (this.#replica.joined || isHarmless || isAdministratorSocket(socket)) reached();
-    else if (certificateNameOf(socket) !== undefined) wait();
-    else if (!isTrustedUnnamed(request)) reached();
-    else void isOwnUser(socket).then((isOwn) => (isOwn ? reached() : wait()));
+    else if (certificateNameOf(socket) !== undefined || isTrusted(request)) wait();
+    else reached();
   }
 
   #admitWithoutSecret(request: IncomingMessage, response: ServerResponse, done: Done): void {
@@ -84,20 +69,10 @@ export class TenantCallers {
       this.logins.closeWithLogin(request, response);
     }
     const refusal = this.admit(request, byLogin ?? byCertificate);
-    const { socket, url = '/' } = request;
-    const isKnown = tenantOfRequest(request) !== undefined || isAdministratorSocket(socket);
-    if (isKnown || HEALTH.test(url)) done(refusal);
-    else if (!this.gate.requiresLogin) {
-      if (request.method === 'GET') this.#follow(request, response);
-      done();
-    } else if (!isTrustedUnnamed(request)) done();
-    else {
-      // A tenant can leave out its secret, or have a certificate whose name was removed.
-      void isOwnUser(socket).then((isOwn) => {
-        if (!isOwn) distrust(request);
-        done();
-      });
+    if (request.method === 'GET' && tenantOfRequest(request) === undefined) {
+      this.#follow(request, response);
     }
+    done(refusal);
   }
 
   #follow(request: IncomingMessage, response: ServerResponse): void {
@@ -114,12 +89,7 @@ export class TenantCallers {
 
   /** Ends the open responses of callers that may no longer read. */
   cutOffUnproven(): void {
-    for (const request of this.#unproven) {
-      const { socket } = request;
-      void isOwnUser(socket).then((isOwn) => {
-        if (!isTrustedUnnamed(request) || (this.gate.requiresLogin && !isOwn)) socket.destroy();
-      });
-    }
+    for (const request of this.#unproven) if (!isTrusted(request)) request.socket.destroy();
   }
 
   /** A wrong secret is answered after a delay. */

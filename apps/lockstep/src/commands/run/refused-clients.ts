@@ -23,16 +23,14 @@ import { zookeeperWordsOf } from '../../settings/zookeeper-words.ts';
 const REMOTE: Caller = {
   isNamedAdministrator: false,
   isLocal: false,
-  isOwner: false,
   hasCertificate: false,
 };
 const LOCAL: Caller = { ...REMOTE, isLocal: true };
 const CERTIFIED: Caller = { ...REMOTE, hasCertificate: true };
 
 const OTHER_MACHINES = 'Clients on other machines';
-const OTHER_USERS = "Local users other than root and the member's user";
-const IF_LOGIN = "Once a protocol has a login, such as etcd's authentication";
-const IF_ACLS = 'Once a protocol has a login or a znode has an ACL';
+const LOCAL_PROGRAMS = "Local programs other than `lockstep` as root or as the member's user";
+const IF_PROTECTED = 'Once a protocol has a login or a znode has an ACL';
 
 /**
  * One sentence for each refusal. Users and ACLs are in the cluster's data, which this command does
@@ -48,19 +46,16 @@ export function refusedClients(read: ServeSettings, hasToken: boolean): string[]
   };
   const now = clusterAccessOf(given);
   const later = { ...now, logins: [...now.logins, 'another protocol'] };
-  const under = (condition: string, list: (cluster: ClusterAccess) => string[]): string[] => {
+  const under = (list: (cluster: ClusterAccess) => string[]): string[] => {
     const certain = list(now);
     const possible = list(later).filter((line) => !certain.includes(line));
     const lower = (line: string): string => line[0]!.toLowerCase() + line.slice(1);
-    return [...certain, ...possible.map((line) => `${condition}: ${lower(line)}`)];
+    return [...certain, ...possible.map((line) => `${IF_PROTECTED}: ${lower(line)}`)];
   };
   const ports = portAccessOf(given);
-  const peer = ports.filter(({ protocol }) => protocol === 'peer');
-  const clients = ports.filter((port) => !peer.includes(port));
   return [
-    ...under(IF_LOGIN, (cluster) => onDataPorts(given, clients, cluster)),
-    ...under(IF_ACLS, (cluster) => onDataPorts(given, peer, cluster)),
-    ...under(IF_ACLS, (cluster) => fromAdministration(given, cluster)),
+    ...under((cluster) => onDataPorts(given, ports, cluster)),
+    ...under((cluster) => fromAdministration(given, cluster)),
     ...fourLetterWords(given),
   ];
 }
@@ -77,8 +72,7 @@ function onDataPorts(
     const local = portRefusal(cluster, access, LOCAL);
     const remote = addressesOf(listen).some(isRemote) && portRefusal(cluster, access, REMOTE);
     if (!local && !remote) return [];
-    const everyone = "All clients but root and the member's user";
-    return [`${local ? everyone : OTHER_MACHINES}, at ${listen}: ${local ?? remote}.`];
+    return [`${local ? 'All clients' : OTHER_MACHINES}, at ${listen}: ${local ?? remote}.`];
   });
 }
 
@@ -86,7 +80,7 @@ function fromAdministration({ settings }: AccessSettings, cluster: ClusterAccess
   const lines: string[] = [];
   const what = "from the admin port's data, snapshots and member changes";
   if (!cluster.namesAdministrators && !isAdministrator(cluster, LOCAL)) {
-    lines.push(`${OTHER_USERS}, ${what}. Give them an --admin-token-file.`);
+    lines.push(`${LOCAL_PROGRAMS}, ${what}. Give them an --admin-token-file.`);
   }
   const hasCertificates = cluster.requiresCertificates && !cluster.namesAdministrators;
   if (hasCertificates && !isAdministrator(cluster, CERTIFIED)) {

@@ -58,7 +58,7 @@ export async function enableAuth(flags: AuthFlags): Promise<void> {
   if (status.trustsLoopback) {
     console.error(
       "note: only root and the member's own user, on a member's machine, administer now; run no " +
-        'tenant or proxy as either, or start the members with --admin-token-file',
+        'tenant as either, or start the members with --admin-token-file',
     );
   }
 }

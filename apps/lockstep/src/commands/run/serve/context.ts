@@ -1,5 +1,5 @@
 import { LockHistory, Metrics } from '@lockstep/admin';
-import { isSecured, StartGate } from '@lockstep/listener';
+import { restrictsAdministration, StartGate } from '@lockstep/listener';
 import type { MemberContext } from '../../../adapters/registration.ts';
 import { EXIT_CODES } from '../../../exit-code.ts';
 import { reportDifferentMoves } from '../../../member/moved.ts';
@@ -28,11 +28,8 @@ export function startContext(start: Start, loaded: Loaded): Running {
     .map((one) => one.keyspace);
   const backup = archive?.start(replica, monitor, keyspaces);
   const metrics = new Metrics(replica, instruments, nodeClock);
-  const isProtected = (): boolean =>
-    security.namesAdministrators === true ||
-    // Until it has joined, the member does not know whether the cluster has users.
-    !replica.joined ||
-    isSecured(access());
+  // Until it has joined, the member does not know whether the cluster has users.
+  const isProtected = (): boolean => !replica.joined || restrictsAdministration(access());
   checkUpdatedList(settings, initial, replica, ({ isRefused, text }) => {
     if (!isRefused) return log.warn(text);
     log.error(`stopped: ${text}`);

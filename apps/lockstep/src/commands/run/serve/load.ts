@@ -4,6 +4,7 @@ import { observeLimitRefusals } from '@lockstep/listener';
 import { lateOutcomes } from '@lockstep/model';
 import type { CreateEngine, MemberReplica } from '@lockstep/replica';
 import { memberAccess } from '../../../adapters/access.ts';
+import { followAccess } from '../../../adapters/access-policy.ts';
 import { etcdAddressAlarms } from '../../../adapters/etcd-address.ts';
 import { plainPortAlarms } from '../../../adapters/plain-ports.ts';
 import type { PreparedAdapter } from '../../../adapters/registration.ts';
@@ -50,6 +51,7 @@ export async function loadMember(
   );
   const say = (text: string): void => log.info(text);
   const data = await openMemberData(settings, say, security.peers, instruments, gate);
+  security.localSecret?.write();
   await defaultPorts?.rememberTaken(warn);
   const journal = await openJournal(settings, data, log);
   const { initial } = data;
@@ -69,6 +71,7 @@ export async function loadMember(
   );
   const loadMs = nodeClock.monotonicMs() - loadingAtMs;
   start.loaded.replica = replica;
+  followAccess(replica, start.access);
   instruments.labelOf = (peer) => {
     const record = replica.state.members().find(({ id }) => id === peer);
     return record === undefined ? String(peer) : record.etcdId.toString(16);

@@ -1,7 +1,7 @@
 import { setTimeout as delay } from 'node:timers/promises';
 import { serveStartupProbes } from '@lockstep/admin';
 import type { ClusterAccess } from '@lockstep/listener';
-import { observeTakenAddresses, restrictTrust } from '@lockstep/listener';
+import { observeTakenAddresses } from '@lockstep/listener';
 import type { MemberReplica } from '@lockstep/replica';
 import type { Logger } from 'pino';
 import { startAccessPolicy } from '../../../adapters/access-policy.ts';
@@ -67,7 +67,6 @@ export async function prepareStart(given: Given, notes: readonly string[]): Prom
   const archive = await prepareBackup(settings, log);
   const security = openSecurity(settings, log, zoo?.keyStores);
   const namesAdministrators = security.namesAdministrators === true;
-  restrictTrust(namesAdministrators);
   const loaded: Start['loaded'] = {};
   const unnamedPorts = defaultPorts?.unnamed ?? [];
   const access = startAccessPolicy(
