@@ -4,7 +4,6 @@ import { spawnSync } from 'node:child_process';
 import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { afterAll, describe, expect, it } from 'vitest';
-import { useMember } from '../../packages/client/test/harness.ts';
 import { UPGRADE_STEPS } from '../support/manual.ts';
 import { freePorts } from '../support/ports.ts';
 import { PREVIOUS, previousBuild } from '../support/previous-build.ts';
@@ -132,20 +131,6 @@ describe.skipIf(previous.missing !== undefined)(`the manual of ${PREVIOUS}`, () 
     expect(files.length).toBeGreaterThan(30);
     const isReal = (error: string) => !OF_FRAGMENTS.some((pattern) => pattern.test(error));
     expect(errorsOf(files, false).filter(isReal)).toEqual([]);
-  });
-
-  describe("has a program that today's manual lacks, and that", () => {
-    const member = useMember();
-
-    it('runs a job once', async () => {
-      save('report.mjs', /^```js\n(.*?)^```$/ms.exec(read('docs/guides/run-once.md'))![1]!);
-      const words = [`ENDPOINTS=${member.address}`, process.execPath, 'report.mjs', '2030-01-02'];
-      const outputs = await Promise.all([1, 2].map(() => run(directory, 'env', ...words)));
-      expect(outputs.sort()).toEqual([
-        '2030-01-02 is already done\n',
-        'wrote the report for 2030-01-02\n',
-      ]);
-    });
   });
 
   it('has an example adapter that runs on three members', async () => {

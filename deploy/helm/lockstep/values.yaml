@@ -11,7 +11,7 @@ replicas: 3
 # If false, the first install forms no cluster, and the members wait for a restore.
 bootstrap: true
 
-# Further flags of `lockstep serve`, such as `max-feature-level: 10`.
+# Further flags of `lockstep serve`, such as `max-feature-level: 11`.
 settings: {}
 
 # Further four-letter words that the ZooKeeper port answers, such as [stat, envi].

@@ -7,8 +7,8 @@ import { describe, expect, it } from 'vitest';
 import { OrphanedSessions } from '../src/index.ts';
 import { openPort } from './open-port.ts';
 
-async function machines(level = FEATURE_LEVEL) {
-  const port = await openPort({}, level);
+async function machines() {
+  const port = await openPort({}, FEATURE_LEVEL);
   const at = (localAddress: string) => async (line: string, body?: object) => {
     const [method, path] = line.split(' ');
     const place = { host: '127.0.0.1', port: port.server.port, localAddress, agent: false };
@@ -150,11 +150,5 @@ describe.runIf(process.platform === 'linux')('two machines', () => {
     expect(await listed('?passing')).toEqual(['a']);
     await b('PUT agent/service/deregister/shop-80');
     expect(await listed()).toEqual([]);
-  });
-
-  it('are served as by 0.10.0 while the level is held', async () => {
-    const { a, b } = await machines(10);
-    expect((await a('GET agent/self')).Config.NodeName).toBe('n1');
-    expect([await a(REGISTER, shop('a')), await b(REGISTER, shop('b'))]).toEqual([200, 409]);
   });
 });

@@ -136,6 +136,8 @@ export const FEATURES = {
     11,
     'Each client address has its own Consul node name, and its own service ids.',
   ],
+
+  jointHolds: [12, 'One hold can have a name as a Redis lock and as an etcd lock.'],
 } as const satisfies Record<string, readonly [level: number, change: string]>;
 
 /**
@@ -151,4 +153,4 @@ export const SINCE = Object.fromEntries(
 export const FEATURE_LEVEL: number = Math.max(...Object.values(SINCE));
 export const FEATURE_LEVEL_OLDEST = 1;
 /** The previous release's level. Below it, a member only replays, and serves no client. */
-export const FEATURE_LEVEL_FLOOR = 10;
+export const FEATURE_LEVEL_FLOOR = 11;

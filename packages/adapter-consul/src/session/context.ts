@@ -1,5 +1,4 @@
 import type { ByteString } from '@lockstep/model';
-import { SINCE } from '@lockstep/model';
 import type { Replica } from '@lockstep/replica';
 import { type Tenant, tenantOf } from '@lockstep/tenants';
 import type { BlockingQueries, Ports } from '../local/blocking-queries.ts';
@@ -19,20 +18,16 @@ export interface Context {
   readonly logRefusal?: ((line: string) => void) | undefined;
 }
 
-/** Older members know only their own names as nodes, and no pinned ids. */
-const hasMachines = ({ replica }: Context): boolean =>
-  replica.state.featureLevel >= SINCE.consulMachines;
-
 export function originOf(context: Context, call: Call): Origin {
   const { state, member } = context.replica;
   const name = state.members().find(({ id }) => id === member)?.name ?? '';
   const { host } = context.queries.flowOf(call).client.connection;
-  return { node: hasMachines(context) ? nodeOf(name, host) : name, host };
+  return { node: nodeOf(name, host), host };
 }
 
 /** A service's or check's id, in the form that finds the caller's instance. */
 export const ownId = (context: Context, call: Call, id: ByteString): ByteString =>
-  hasMachines(context) ? pinnedId(id, originOf(context, call)) : id;
+  pinnedId(id, originOf(context, call));
 
 /** The tenant's present rights. Undefined if the call is no tenant's. */
 export const tenantFor = ({ replica }: Context, { principal }: Call): Tenant | undefined =>

@@ -43,9 +43,7 @@ export function namedFence({ tenant }: Execution, name: ByteString): ByteString 
 export const futureTokens: ClusterOption<string> = {
   name: 'redis-future-tokens',
   default: 'refuse',
-  doc:
-    "Whether GUARD HIGH and SET IFTOKEN accept tokens above the cluster's revision. " +
-    'Below feature level 11, the default is accept.',
+  doc: "Whether GUARD HIGH and SET IFTOKEN accept tokens above the cluster's revision.",
   choices: ['accept', 'refuse'],
   since: SINCE.redisFences,
 };
