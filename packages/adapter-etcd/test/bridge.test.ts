@@ -35,7 +35,7 @@ async function open(level: number, suffix?: string): Promise<void> {
 const put = (key: string, lease: bigint, value = '') =>
   server.refusal(KV.put, { key: b(key), value: b(value), lease });
 const remove = (key: string) => server.call(KV.deleteRange, { key: b(key) });
-const lastCause = () => server.replica.state.refusedClaims!().at(-1)?.cause;
+const lastCause = () => server.replica.state.refusedClaims().at(-1)?.cause;
 const unserved = (location: string, isPattern: boolean, limit = 10) =>
   etcdPlace.unserved!(server.replica.state, location, isPattern, limit).map(({ key }) => key);
 

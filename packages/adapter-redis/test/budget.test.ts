@@ -75,6 +75,8 @@ it.each([
   };
   const tx = {
     ...{ featureLevel: 2, get: () => undefined, option: () => '', put: write, delete: write },
+    bridge: { isActive: false, isStrict: false },
+    extendBudget() {},
     spend(steps: number) {
       left -= steps;
       if (left < 0) throw new Error('too much');

@@ -9,7 +9,7 @@ const OOM = /^-(\w+ .*)?OOM command not allowed/;
 let server: OpenServer;
 let client: RawClient;
 const call = (line: string): Promise<string> => client.call(...line.split(' '));
-const memory = (): number => server.replica.state.memoryBytes!;
+const memory = (): number => server.replica.state.memoryBytes;
 
 function setLimit(bytes: number): void {
   server.replica.submit(encodeSetMemoryLimit(bytes));

@@ -84,7 +84,7 @@ class Bridge {
   }
 
   get cause(): string | undefined {
-    return this.world.machine.refusedClaims!().at(-1)?.cause;
+    return this.world.machine.refusedClaims().at(-1)?.cause;
   }
 
   unserved(location: string, isPattern = false, limit = 10): string[] {

@@ -77,12 +77,12 @@ export class Metrics {
     this.#gauge(
       'lockstep_memory_bytes',
       'Estimated memory used by the data.',
-      () => replica.state.memoryBytes ?? 0,
+      () => replica.state.memoryBytes,
     );
     this.#gauge(
       'lockstep_memory_limit_bytes',
       'Lowest memory limit among the voters; 0 if there is none.',
-      () => replica.state.memoryLimitBytes ?? 0,
+      () => replica.state.memoryLimitBytes,
     );
     this.#gauge('lockstep_out_of_space', '1 while writes that add data are refused.', () =>
       replica.state.outOfSpace ? 1 : 0,

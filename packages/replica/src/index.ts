@@ -56,7 +56,6 @@ export { backgroundSink } from './requests/subscribers.ts';
 export type { Estimate } from './scheduler/demand.ts';
 export type { Task } from './scheduler/tasks.ts';
 /** @public */
-export { clientsOf, quorumLossOf, readIndex } from './shorthands.ts';
 export { LocalCheckpoint } from './testing/local-checkpoint.ts';
 /** @public */
 export {

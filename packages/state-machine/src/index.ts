@@ -95,11 +95,6 @@ export {
 } from './records/record.ts';
 export { liveBytesMax, memoryLimitOf } from './store/capacity.ts';
 export { HASH_CHECK_ENTRIES } from './store/hash-ring.ts';
-export {
-  compactAutomatically,
-  compactedChanges,
-  oldBytesPerFreeByte,
-} from './store/history-room.ts';
 export { type LevelHold, levelError, levelHold } from './store/level-hold.ts';
 export { acceptedValues, acceptsOption } from './store/option-range.ts';
 export {

@@ -116,14 +116,6 @@ class Machine extends StoreReader implements StateMachine {
     this.#refusals.add(claim, this.time);
   }
 
-  get memoryBytes(): number {
-    return this.store.memoryBytes;
-  }
-
-  get memoryLimitBytes(): number {
-    return this.store.memoryLimitBytes;
-  }
-
   options(): readonly OptionSetting[] {
     const { options } = this.store;
     return this.#registry.options().map((option) => {

@@ -374,6 +374,6 @@ function isNews(
   // Clients that have seen nothing yet send the index 1.
   if (options.index <= 1) return index > options.index;
   // A restore has dropped whatever the client saw after the backup.
-  if (options.index < (state.lastJump ?? 0)) return index !== options.index;
+  if (options.index < state.lastJump) return index !== options.index;
   return (hasWaited ? changedAt : index) > options.index;
 }

@@ -27,8 +27,8 @@ export const askForTurn: Procedure<ByteString, void> = {
   run(tx, key) {
     if (holdOf(tx, key) === undefined) return;
     // Without a session, the client only watches.
-    const watches = tx.bridge?.isStrict && tx.leaseCount(SESSION_LEASE) === 0;
-    if (watches) tx.bridge?.watched?.(...holdPlaceOf(key));
-    else tx.bridge?.refused(...holdPlaceOf(key));
+    const watches = tx.bridge.isStrict && tx.leaseCount(SESSION_LEASE) === 0;
+    if (watches) tx.bridge.watched(...holdPlaceOf(key));
+    else tx.bridge.refused(...holdPlaceOf(key));
   },
 };

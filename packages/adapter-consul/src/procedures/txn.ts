@@ -80,7 +80,7 @@ function refusalOf(
   const unserved = unservedOperation(tx, operations);
   const failure = failures.find(({ fault }) => fault === 'mirror' || fault === 'evades-bridge');
   // Below the strict level, these failures are only part of the result.
-  if (unserved !== undefined || failure === undefined || !tx.bridge?.isStrict) return unserved;
+  if (unserved !== undefined || failure === undefined || !tx.bridge.isStrict) return unserved;
   const { verb, key } = operations[failure.at]!;
   if (failure.fault !== 'mirror') return claimOn(tx, key, Unserved.Suffix);
   const mirror =
@@ -106,11 +106,11 @@ export const txnProcedure: Procedure<Txn, TxnResult> = {
   run(tx, txn) {
     const draft = new Draft(tx, tx.nextRevision, tenantOf(tx, tx.principal));
     const evaluation = evaluate(draft, txn.operations);
-    const refusal = tx.bridge?.isActive && refusalOf(tx, txn.operations, evaluation);
-    if (refusal) tx.bridge?.rejectIfStrict?.(refusal);
+    const refusal = tx.bridge.isActive && refusalOf(tx, txn.operations, evaluation);
+    if (refusal) tx.bridge.rejectIfStrict(refusal);
     for (const { at, fault } of evaluation.failures) {
       if (fault !== 'held' && fault !== 'lock-delay') continue;
-      tx.bridge?.refused(...holdPlaceOf(txn.operations[at]!.key));
+      tx.bridge.refused(...holdPlaceOf(txn.operations[at]!.key));
     }
     if (evaluation.failures.length > 0) return evaluation;
     if (isOutdated(tx, txn, draft)) return 'outdated';

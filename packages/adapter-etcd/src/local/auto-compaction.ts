@@ -1,6 +1,5 @@
 import type { Clock, Revision, Timer } from '@lockstep/model';
 import type { CommandWaiter, Replica } from '@lockstep/replica';
-import { oldBytesPerFreeByte } from '@lockstep/state-machine';
 import { encodeAutoCompact } from '../procedures/compact.ts';
 import { ETCD } from '../state/keyspace.ts';
 import { autoCompactionPeriod, autoCompactionRevisions } from '../state/options.ts';
@@ -67,7 +66,7 @@ export class AutoCompaction implements CommandWaiter {
     const { state } = this.#replica;
     if (this.#graceMs === 0) return state.revision;
     const aged = this.#graceAges.look(this.#clock.monotonicMs(), state.revision, this.#graceMs);
-    return oldBytesPerFreeByte(state, ETCD) >= CROWDED ? state.revision : aged;
+    return state.oldBytesPerFreeByte(ETCD) >= CROWDED ? state.revision : aged;
   }
 
   /** The revision to compact to by count, or 0 if the history is short enough. */

@@ -1,6 +1,5 @@
 import { type BinaryReader, BinaryWriter, probe, SINCE, writeCommandHead } from '@lockstep/model';
 import type { Procedure } from '@lockstep/state-machine';
-import { compactAutomatically } from '@lockstep/state-machine';
 import { accessOf } from '../state/auth/keyspaces.ts';
 import { MEMBER } from '../state/auth/records.ts';
 import { ETCD } from '../state/keyspace.ts';
@@ -51,7 +50,7 @@ export const autoCompactProcedure: typeof compactProcedure = {
   run(tx, revision) {
     if (revision > tx.revision) return failure('FUTURE_REVISION');
     if (revision <= tx.compactedRevision(ETCD)) return failure('COMPACTED');
-    compactAutomatically(tx, ETCD, revision);
+    tx.compactAutomatically(ETCD, revision);
     return { kind: 'compact' };
   },
 };

@@ -64,7 +64,7 @@ function refuseChannelLock({ name, db, server }: ClientSession, key: ByteString)
   if (!name.startsWith(`${key}-lock`)) return;
   const binding = lockPlaceAt(state, keyspaceOf(db), key);
   if (binding === undefined) return;
-  state.noteRefusal?.({
+  state.noteRefusal({
     lock: binding.lock.name,
     place: placeName(db),
     key,

@@ -84,7 +84,7 @@ export function checkScript(
     name === 'eval' ? undefined : execution.reader.get(scriptKeyspace, called.toLowerCase());
   const source = kept?.value.body ?? called;
   // Below the strict level, the search must not change what a command costs.
-  if (execution.tx?.bridge?.isStrict) execution.spendBytes(source.length);
+  if (execution.tx?.bridge.isStrict) execution.spendBytes(source.length);
   else if (source.length > UNPAID_BYTES_MAX) return;
   for (const [, number] of source.matchAll(COUNTED_KEY)) {
     const key = keys[Number(number) - 1];

@@ -267,7 +267,7 @@ export class CommandExecution implements Execution {
     const budget = this.#budget?.steps ?? this.reader.option(TRANSACTION_STEPS_OPTION);
     const most = this.tx === undefined ? READ_BUDGETS_MAX : BUDGETS_MAX;
     const budgetMax = budget * (this.tenant === undefined ? most : TENANT_BUDGETS_MAX);
-    if (this.tx !== undefined) this.tx.extendBudget?.(steps, budgetMax);
+    if (this.tx !== undefined) this.tx.extendBudget(steps, budgetMax);
     else this.#readCredit = Math.min(budgetMax - budget, this.#readCredit + steps);
   }
 

@@ -35,7 +35,7 @@ function announce(tx: Transaction, { db, argv }: QueuedCommand): Attempt | undef
     return value !== undefined && claimant !== '' && bridgedOwner(value) === claimant;
   };
   const keys = isScript ? bridged.filter((key) => !isHolder(key)) : bridged;
-  for (const key of keys) tx.bridge?.attempts?.(keyspace, key, claimant);
+  for (const key of keys) tx.bridge.attempts(keyspace, key, claimant);
   return { keys, mayBeRelease: isScript && !words.some(isNumber) };
 }
 
@@ -52,7 +52,7 @@ export function runAttempts(
   for (const [at, attempt] of attempts.entries()) {
     if (attempt === undefined || isError(replies[at]!) || isQueued(replies[at]!)) continue;
     const keyspace = keyspaceOf(commands[at]!.db);
-    for (const key of attempt.keys) tx.bridge?.refused(keyspace, key, attempt.mayBeRelease);
+    for (const key of attempt.keys) tx.bridge.refused(keyspace, key, attempt.mayBeRelease);
   }
   return replies;
 }

@@ -89,7 +89,7 @@ function runBridged(
 ): Reply[] {
   const attempts = new StrictAttempts(tx);
   const watched = (): Reply[] => run(attempts);
-  return tx.bridge?.isStrict ? attempts.run(commands, watched) : runAttempts(tx, commands, watched);
+  return tx.bridge.isStrict ? attempts.run(commands, watched) : runAttempts(tx, commands, watched);
 }
 
 const runOneBridged = (tx: Transaction, args: CommandArguments): Reply =>
@@ -106,7 +106,7 @@ const command: Procedure<CommandArguments, Reply> = {
   describe: (args) => describeCommands([args]),
   run(tx, args) {
     if (isForwarding(tx)) return FORWARDED;
-    const reply = tx.bridge?.isActive ? runOneBridged(tx, args) : runOne(tx, args);
+    const reply = tx.bridge.isActive ? runOneBridged(tx, args) : runOne(tx, args);
     markOverwrites(tx, args, reply);
     freeDropped(tx);
     return reply;
@@ -154,7 +154,7 @@ const transaction: Procedure<TransactionArguments, Reply> = {
         commands,
         turns,
       );
-    const replies = tx.bridge?.isActive ? runBridged(tx, commands, run) : run();
+    const replies = tx.bridge.isActive ? runBridged(tx, commands, run) : run();
     freeDropped(tx);
     return replies;
   },
@@ -178,7 +178,7 @@ const transactionUnderLocks: Procedure<UnderLocks, Reply> = {
       tx.emit(FENCED_WRITE, REDIS_PROTOCOL);
       return NULL_ARRAY;
     }
-    for (const { db, key } of locks) tx.bridge?.renews?.(keyspaceOf(db), key);
+    for (const { db, key } of locks) tx.bridge.renews(keyspaceOf(db), key);
     return transaction.run(tx, args);
   },
 };

@@ -76,18 +76,18 @@ export class StrictAttempts implements CommandWatcher {
       if (tried === 'by its holder') continue;
       const { db, key, before, mayBeRelease } = tried;
       if (this.#tx.get(keyspaceOf(db), key) !== before) continue;
-      this.#tx.bridge?.refused(keyspaceOf(db), key, mayBeRelease);
+      this.#tx.bridge.refused(keyspaceOf(db), key, mayBeRelease);
     }
     return replies;
   }
 
   before(execution: Execution, spec: CommandSpec, argv: readonly ByteString[]): void {
     const { db } = execution;
-    const isStrict = this.#tx.bridge?.isStrict === true;
+    const isStrict = this.#tx.bridge.isStrict;
     if (spec.wraps !== undefined) {
       const isHolder =
         isStrict && !raisesFence(argv) && heldLock(execution, argv[1]!)?.token === Number(argv[2]);
-      if (isHolder) this.#tx.bridge?.renews?.(keyspaceOf(db), argv[1]!);
+      if (isHolder) this.#tx.bridge.renews(keyspaceOf(db), argv[1]!);
       return;
     }
     checkSideKey(execution, spec, argv);
@@ -106,7 +106,7 @@ export class StrictAttempts implements CommandWatcher {
     }
     for (const key of bridged) {
       if (!isScript) checkWrite(execution, spec, key);
-      if (isHolder(key)) this.#tx.bridge?.renews?.(keyspaceOf(db), key);
+      if (isHolder(key)) this.#tx.bridge.renews(keyspaceOf(db), key);
       else if (script && spec.name === 'hget' && argv[2] === 'mode') {
         refuseIfBridged(execution, key, Unserved.ReadWrite);
       }
@@ -151,7 +151,7 @@ export class StrictAttempts implements CommandWatcher {
       this.#tried.set(id, 'by its holder');
       return;
     }
-    tx.bridge?.attempts?.(keyspace, key, attempt.claimant);
+    tx.bridge.attempts(keyspace, key, attempt.claimant);
     this.#tried.set(id, {
       db,
       key,

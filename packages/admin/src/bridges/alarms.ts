@@ -84,7 +84,8 @@ export function refusalAlarms(state: StateView, withinMs: number, limit: number)
     const reason = `A client was refused at ${claimText(refused)} ${times}: ${sentence(cause)}`;
     return warning('bridge-refused', reason, OTHER_CLIENT);
   };
-  return (state.refusedClaims?.() ?? [])
+  return state
+    .refusedClaims()
     .filter(({ lock, lastAt }) => state.time - lastAt < withinMs && mayBeBridged(state, lock))
     .reverse()
     .slice(0, limit)

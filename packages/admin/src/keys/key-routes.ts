@@ -177,13 +177,8 @@ class Keys {
     await caughtUp(this.#replica);
     const { state } = this.#replica;
     checkRevision(state, store, state.revision);
-    const kept = state.versionsBefore?.(
-      store.keyspace,
-      key,
-      before || state.revision + 1,
-      limit + 1,
-    );
-    const versions = (kept ?? []).map(({ revision, live }) => ({ revision, deleted: !live }));
+    const kept = state.versionsBefore(store.keyspace, key, before || state.revision + 1, limit + 1);
+    const versions = kept.map(({ revision, live }) => ({ revision, deleted: !live }));
     return { versions: versions.slice(0, limit), more: versions.length > limit };
   }
 

@@ -42,7 +42,7 @@ export function usageRoute(replica: Replica, adapters: readonly KeySource[]): Ap
 
 function* sizesOf(state: StateView, { keyspace, sizes }: KeyStore): Sizes {
   if (sizes !== undefined) return yield* sizes(state);
-  if (!keyspace.history || state.historyBytes === undefined) {
+  if (!keyspace.history) {
     for (const [key, { value }] of state.eachRecord(keyspace)) {
       yield [key, RECORD_OVERHEAD_BYTES + key.length + keyspace.codec.sizeBytes(value)];
     }

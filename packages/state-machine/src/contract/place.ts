@@ -169,24 +169,24 @@ export type BridgeHead =
 /** What a procedure can ask of the bridge. It happens at the end of the transaction. */
 export interface BridgeRequests {
   /** Whether any name is bridged. */
-  readonly isActive?: boolean;
+  readonly isActive: boolean;
   /** Whether any name is bridged, under the rules of `SINCE.strictBridges`. */
-  readonly isStrict?: boolean;
+  readonly isStrict: boolean;
   /**
    * A client is about to try this key. Call it before the transaction's first write: if the key
    * is free for another claimant's turn, it gets a mirror at once, for this transaction only.
    * `claimant` is what the client will repeat if it tries again, or empty.
    */
-  attempts?(keyspace: AnyKeyspace, key: ByteString, claimant: ByteString): void;
+  attempts(keyspace: AnyKeyspace, key: ByteString, claimant: ByteString): void;
   /**
    * A client failed to take this key. If the key is bridged, the client gets or shares a turn. A
    * command that `mayBeRelease` does not show that its claimant will come again.
    */
   refused(keyspace: AnyKeyspace, key: ByteString, mayBeRelease?: boolean): void;
   /** A client waits for this key and needs no turn. The bridge is not removed while it waits. */
-  watched?(keyspace: AnyKeyspace, key: ByteString): void;
+  watched(keyspace: AnyKeyspace, key: ByteString): void;
   /** The holder of this key is about to write it. A new value keeps the ticket. */
-  renews?(keyspace: AnyKeyspace, key: ByteString): void;
+  renews(keyspace: AnyKeyspace, key: ByteString): void;
   /**
    * Takes the lock at this bridged key from its holder, whatever the holder's place. It then stays
    * closed for `delayMs`, if the key's place has `delays`.
@@ -196,7 +196,7 @@ export interface BridgeRequests {
    * Undoes a client's command, which gets its protocol's permission error. It throws, so call it
    * only from a procedure, never from an expiry.
    */
-  reject?(claim: UnservedClaim): never;
+  reject(claim: UnservedClaim): never;
   /** As `reject` under the strict rules. Before, it only notes the claim for `doctor`. */
-  rejectIfStrict?(claim: UnservedClaim): void;
+  rejectIfStrict(claim: UnservedClaim): void;
 }

@@ -33,6 +33,21 @@ export interface HistoryReference {
   readonly live: boolean;
 }
 
+/** A watcher of the keys in [from, to), whose next revision `first` is compacted. */
+export interface CompactedWatch {
+  readonly from: ByteString;
+  readonly to: ByteString | undefined;
+  readonly first: Revision;
+  readonly wantsPuts: boolean;
+}
+
+export interface CompactedChanges {
+  /** The puts at exactly `first`. They replaced nothing that the watcher needs. */
+  readonly puts: HistoryReference[];
+  /** The key at which to continue, if the range is too large for one call. */
+  rest?: ByteString;
+}
+
 /** Reads common to views and transactions. All results are live records, never copies. */
 export interface StateReader {
   /** The revision of the last transaction that took one. */
@@ -64,9 +79,9 @@ export interface StateReader {
   /** Last revision that changed this keyspace (or, given a kind, opened or closed its sessions). */
   lastRevision(keyspace: AnyKeyspace, sessions?: LeaseKind): Revision;
   /** The revision to which a restore, recovery or import last jumped; 0 if none did. */
-  readonly lastJump?: Revision;
+  readonly lastJump: Revision;
   /** What a restore below level 5 undid. Not replicated, so procedures must not read it. */
-  readonly localUndone?: string | undefined;
+  readonly localUndone: string | undefined;
 
   lease(handle: LeaseHandle): Lease | undefined;
   leaseById(kind: LeaseKind, id: bigint): Lease | undefined;
@@ -91,7 +106,7 @@ export interface StateReader {
   /** The length of a key's queue. From feature level 3, one claimant's requests count once. */
   waiterCount(keyspace: AnyKeyspace, key: ByteString): number;
   /** The keys for which lock waiters queue, in no order; for listings only. */
-  contendedKeys?(keyspace: AnyKeyspace): Iterable<ByteString>;
+  contendedKeys(keyspace: AnyKeyspace): Iterable<ByteString>;
   /** Queue of a key, oldest first. */
   waiters(keyspace: AnyKeyspace, key: ByteString): readonly Waiter[];
   /** The oldest lock waiter of a key with that `claimantOf`, and an id above `after`. */
@@ -111,18 +126,24 @@ export interface StateReader {
   /** A record's lock note; undefined if the record was not taken through the lock table. */
   lockNote(keyspace: AnyKeyspace, key: ByteString): LockNote | undefined;
   /** Undefined unless the key is a place of a bridged lock. */
-  bridgeHead?(keyspace: AnyKeyspace, key: ByteString): BridgeHead | undefined;
+  bridgeHead(keyspace: AnyKeyspace, key: ByteString): BridgeHead | undefined;
   /** The number of records with a lock note, and of claimants in lock queues. */
   lockCounts(keyspace: AnyKeyspace): { readonly notes: number; readonly waiters: number };
   /** Bytes counted against the quota: records, history, queues, notes and fences. A transaction's
    * record changes count only after its commit. */
   readonly liveBytes: number;
+  /** Estimate of what the state takes in memory; the same on every member. */
+  readonly memoryBytes: number;
+  /** The limit for `liveBytes`. */
+  readonly quotaBytes: number;
+  /** Lowest memory limit among the voters; 0 when none has one. */
+  readonly memoryLimitBytes: number;
   /** Whether the quota or the memory limit was reached at the last check. Writes that add to the
    * state are then refused, but deletes succeed. */
   readonly outOfSpace: boolean;
   readonly featureLevel: number;
   /** Undefined without the tenants' extension. */
-  readonly tenants?: TenantState | undefined;
+  readonly tenants: TenantState | undefined;
   option<T extends number | string | boolean>(option: ClusterOption<T>): T;
   members(): readonly MemberRecord[];
   /** The newest thousand removed members, in ascending order of id. */
@@ -132,6 +153,10 @@ export interface StateReader {
 
   /** Oldest revision that can be read of a keyspace with history; 0 before any compaction. */
   compactedRevision(keyspace: AnyKeyspace): Revision;
+  /** Undefined if the watcher has lost a change, or a client's own compaction has passed it. */
+  compactedChanges(keyspace: AnyKeyspace, watch: CompactedWatch): CompactedChanges | undefined;
+  /** The bytes of old versions for each free byte, at the tighter limit. */
+  oldBytesPerFreeByte(keyspace: AnyKeyspace): number;
   /** Whether compacted versions are still being deleted from disk (etcd's `physical`). */
   compacting(keyspace: AnyKeyspace): boolean;
   /**
@@ -215,27 +240,23 @@ export interface StateView extends StateReader {
   /** State hash over all live records as of `appliedIndex`, as 16 hex digits. */
   stateHash(): string;
   readonly clusterId: bigint;
-  /** Estimate of what the state takes in memory; the same on every member. */
-  readonly memoryBytes?: number;
-  /** Lowest memory limit among the voters; 0 when none has one. */
-  readonly memoryLimitBytes?: number;
   /** The kept versions of `key` strictly before `revision`, newest first, tombstones included. */
-  versionsBefore?(
+  versionsBefore(
     keyspace: AnyKeyspace,
     key: ByteString,
     revision: Revision,
     limit: number,
   ): HistoryReference[];
   /** What each key's kept versions count against the quota, ascending, while `visit` is true. */
-  historyBytes?(
+  historyBytes(
     keyspace: AnyKeyspace,
     from: ByteString,
     visit: (key: ByteString, bytes: number) => boolean,
   ): void;
   /** The latest claims that bridges refused. Not replicated: a restart forgets them. */
-  refusedClaims?(): readonly RefusedClaims[];
+  refusedClaims(): readonly RefusedClaims[];
   /** Adds a claim that this member refuses before the log. */
-  noteRefusal?(claim: UnservedClaim): void;
+  noteRefusal(claim: UnservedClaim): void;
   /** Every cluster option there is, by name. */
   options(): readonly OptionSetting[];
 }

@@ -53,7 +53,7 @@ export interface Transaction extends StateReader {
   /** The revision that writes of this transaction carry (taken on the first of them). */
   readonly nextRevision: Revision;
 
-  readonly bridge?: BridgeRequests;
+  readonly bridge: BridgeRequests;
 
   put<V>(
     keyspace: KeyspaceDefinition<V>,
@@ -73,6 +73,8 @@ export interface Transaction extends StateReader {
   clear(keyspace: AnyKeyspace): void;
   /** Drops history below `revision` of a keyspace with history. */
   compact(keyspace: AnyKeyspace, revision: Revision): void;
+  /** Like `compact`, but quiet watchers go on. The transaction must not be undone afterwards. */
+  compactAutomatically(keyspace: AnyKeyspace, revision: Revision): void;
   /** Takes the next revision although no record changes (ZooKeeper session open and close). */
   takeRevision(): Revision;
 
@@ -105,13 +107,13 @@ export interface Transaction extends StateReader {
   setOption(option: ClusterOption, value: number | string | boolean): void;
 
   /** Set if the command is late, and is judged by the rules of feature level 7. */
-  readonly late?: LateCommand | undefined;
+  readonly late: LateCommand | undefined;
   emit(protocol: string, payload: unknown, isOptional?: true): void;
   /** Counts work against the transaction's budget. Throws BudgetExceeded. */
   spend(steps: number): void;
   readonly stepsLeft: number;
   /** Adds `steps` to the budget, or takes them back if negative. It never exceeds `budgetMax`. */
-  extendBudget?(steps: number, budgetMax: number): void;
+  extendBudget(steps: number, budgetMax: number): void;
 }
 
 /** What a late command's changes mean, where the records do not show it. */

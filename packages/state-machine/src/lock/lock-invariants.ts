@@ -8,7 +8,7 @@ export function checkLock(state: StateReader, keyspace: AnyKeyspace, name: ByteS
     invariant(condition, () => `lock ${JSON.stringify(name)} breaks the rule that ${rule}`);
   const record = state.get(keyspace, name);
   // The bridge may keep a free key for a client that polls.
-  if (record === undefined && state.bridgeHead?.(keyspace, name) === undefined) {
+  if (record === undefined && state.bridgeHead(keyspace, name) === undefined) {
     const isAwaited = state.waiters(keyspace, name).some(({ kind }) => kind === LOCK_WAITER_KIND);
     holds(!isAwaited, 'a free lock has no waiter');
   }

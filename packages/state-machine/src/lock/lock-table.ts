@@ -87,7 +87,7 @@ export function acquireLock(
   } else {
     const owner = facet.ownerOf(record.value);
     // Another library may keep the same bridged lock in another type.
-    if (owner === undefined && !tx.bridgeHead?.(keyspace, name)) return { kind: 'wrong-type' };
+    if (owner === undefined && !tx.bridgeHead(keyspace, name)) return { kind: 'wrong-type' };
     const sharers = sharersOf(tx, keyspace, name);
     if (sharers === undefined) {
       const isHeld = owner === request.owner && !isClosed(tx, keyspace, name);
@@ -201,7 +201,7 @@ export function mayTake(
   unfair = true,
   canQueue = false,
 ): boolean {
-  const head = reader.bridgeHead?.(keyspace, name);
+  const head = reader.bridgeHead(keyspace, name);
   // A client that can queue leaves a turn to the pollers.
   if (head?.kind === 'turn') return !canQueue;
   // A holder whose record this transaction has deleted is still in the queue.
@@ -295,9 +295,9 @@ export function forceLock(
   if (record === undefined) return 0;
   // On a bridged key, a record of any type holds the lock.
   const isOtherType = facet.ownerOf(record.value) === undefined;
-  const head = tx.bridgeHead?.(keyspace, name);
-  if (isOtherType && !(head && tx.bridge?.isStrict)) return 0;
-  if (isOtherType || head?.kind === 'elsewhere') tx.bridge?.evict(keyspace, name, delayMs);
+  const head = tx.bridgeHead(keyspace, name);
+  if (isOtherType && !(head && tx.bridge.isStrict)) return 0;
+  if (isOtherType || head?.kind === 'elsewhere') tx.bridge.evict(keyspace, name, delayMs);
   else if (delayMs === 0) tx.delete(keyspace, name);
   else closeLock(tx, keyspace, name, facet.valueOf(''), delayMs);
   return record.token;

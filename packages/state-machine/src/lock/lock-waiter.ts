@@ -25,7 +25,7 @@ export const LOCK_WAITER: WaiterKind = {
     const name = waiter.keys[0]!;
     const claim = decodeClaim(waiter.args);
     if (claim.lease !== 0 && tx.lease(claim.lease) === undefined) return WAITER_CANCELLED;
-    const head = tx.bridgeHead?.(keyspace, name);
+    const head = tx.bridgeHead(keyspace, name);
     if (head?.kind === 'elsewhere') return undefined;
     if (claim.shared === true) return serveShare(tx, waiter, claim);
     if (tx.featureLevel >= SINCE.lockLifetimes && holdsAlone(tx, waiter, claim.owner)) {

@@ -6,7 +6,12 @@ import {
   invariant,
   type Revision,
 } from '@lockstep/model';
-import type { AnyKeyspace, HistoryReference } from '../contract.ts';
+import type {
+  AnyKeyspace,
+  CompactedChanges,
+  CompactedWatch,
+  HistoryReference,
+} from '../contract.ts';
 import { versionKey } from './checkpoint-rows.ts';
 import { DroppedDeletions } from './dropped-deletions.ts';
 import type { KeyspaceTable } from './keyspace.ts';
@@ -19,21 +24,6 @@ import { SIZE_RANGE, type VersionedSlot } from './slot.ts';
 function lastVersionMemory({ key, count }: VersionedSlot): number {
   if (count === 1) return MEMORY_COST.version + MEMORY_COST.historyKey + key.length;
   return MEMORY_COST.version + (count === 2 ? MEMORY_COST.versionList : 0);
-}
-
-/** A watcher of the keys in [from, to), whose next revision `first` is compacted. */
-export interface CompactedWatch {
-  readonly from: ByteString;
-  readonly to: ByteString | undefined;
-  readonly first: Revision;
-  readonly wantsPuts: boolean;
-}
-
-export interface CompactedChanges {
-  /** The puts at exactly `first`. They replaced nothing that the watcher needs. */
-  readonly puts: HistoryReference[];
-  /** The key at which to continue, if the range is too large for one call. */
-  rest?: ByteString;
 }
 
 const KEYS_CHECKED_MAX = 4000;

@@ -1,5 +1,4 @@
 import type { StateReader } from '../contract.ts';
-import type { Store } from './store.ts';
 
 /** Below this share of the memory limit, the data says too little about how much more will fit. */
 const MEMORY_SHARE_MIN = 1 / 2;
@@ -9,14 +8,12 @@ const MEMORY_SHARE_MIN = 1 / 2;
  * only one limit, so the memory limit is converted to it once that is the nearer one.
  */
 export function liveBytesMax(reader: StateReader): number {
-  const { store } = reader as StateReader & { store: Store };
-  const share = store.memoryBytes / (store.memoryLimitBytes || Number.POSITIVE_INFINITY);
-  if (share < MEMORY_SHARE_MIN) return store.quotaBytes;
-  return Math.min(store.quotaBytes, Math.ceil(Math.max(1, store.liveBytes) / share));
+  const share = reader.memoryBytes / (reader.memoryLimitBytes || Number.POSITIVE_INFINITY);
+  if (share < MEMORY_SHARE_MIN) return reader.quotaBytes;
+  return Math.min(reader.quotaBytes, Math.ceil(Math.max(1, reader.liveBytes) / share));
 }
 
 /** The lowest memory limit among the voters, or Infinity. */
 export function memoryLimitOf(reader: StateReader): number {
-  const { store } = reader as StateReader & { store: Store };
-  return store.memoryLimitBytes || Number.POSITIVE_INFINITY;
+  return reader.memoryLimitBytes || Number.POSITIVE_INFINITY;
 }

@@ -13,6 +13,8 @@ import type {
   AnyKeyspace,
   BridgeHead,
   ClusterOption,
+  CompactedChanges,
+  CompactedWatch,
   HistoryReference,
   Keyspace,
   KeyspaceDefinition,
@@ -27,6 +29,7 @@ import type {
   Waiter,
 } from '../contract.ts';
 import type { HistoryTable } from '../records/history.ts';
+import { oldPerFree } from './history-room.ts';
 import type { Store } from './store.ts';
 
 /** Reads of the store, shared by transactions and views. */
@@ -52,6 +55,18 @@ export class StoreReader implements StateReader {
 
   get liveBytes(): number {
     return this.store.liveBytes;
+  }
+
+  get memoryBytes(): number {
+    return this.store.memoryBytes;
+  }
+
+  get quotaBytes(): number {
+    return this.store.quotaBytes;
+  }
+
+  get memoryLimitBytes(): number {
+    return this.store.memoryLimitBytes;
   }
 
   get outOfSpace(): boolean {
@@ -231,6 +246,14 @@ export class StoreReader implements StateReader {
 
   compactedRevision(keyspace: AnyKeyspace): Revision {
     return this.#history(keyspace).compacted;
+  }
+
+  compactedChanges(keyspace: AnyKeyspace, watch: CompactedWatch): CompactedChanges | undefined {
+    return this.store.table(keyspace).history!.compactedChanges(watch);
+  }
+
+  oldBytesPerFreeByte(keyspace: AnyKeyspace): number {
+    return oldPerFree(this.store, this.store.table(keyspace).history!);
   }
 
   compacting(keyspace: AnyKeyspace): boolean {

@@ -34,7 +34,7 @@ const lastInherited = (state: StateReader): LeaseHandle =>
 /** The last bound is not stored, because the new cluster's first leader chooses that revision. */
 function undoneBounds(state: StateReader): Revision[] {
   const stored = recordOf(state).split(' ').slice(1).map(Number);
-  return stored.length === 0 ? [] : [...stored, state.lastJump ?? state.revision];
+  return stored.length === 0 ? [] : [...stored, state.lastJump];
 }
 
 /**

@@ -149,6 +149,12 @@ export class MachineTransaction extends StoreReader implements Transaction {
     return this.taken === 0 ? this.store.meta.revision + 1 : this.taken;
   }
 
+  compactAutomatically(keyspace: AnyKeyspace, revision: Revision): void {
+    const before = this.compactedRevision(keyspace);
+    this.compact(keyspace, revision);
+    this.store.table(keyspace).history!.markAutomatic(before);
+  }
+
   takeRevision(): Revision {
     if (this.taken === 0) {
       this.writing();

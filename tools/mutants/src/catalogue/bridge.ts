@@ -103,7 +103,7 @@ export const BRIDGE: readonly Mutant[] = [
     edits: [
       {
         file: ZOOKEEPER_CLAIMS,
-        find: 'if (unserved !== undefined) tx.bridge!.reject!(unserved);',
+        find: 'if (unserved !== undefined) tx.bridge.reject(unserved);',
         replace: 'if (unserved !== undefined) return operation;',
       },
     ],

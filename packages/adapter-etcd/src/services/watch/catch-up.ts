@@ -1,6 +1,5 @@
 import type { Revision, Sliced } from '@lockstep/model';
 import type { HistoryReference, LiveRecord, StateView } from '@lockstep/state-machine';
-import { compactedChanges } from '@lockstep/state-machine';
 import type { Event } from '../../gen/kv.ts';
 import { ETCD, type EtcdRecord, type EtcdValue } from '../../state/keyspace.ts';
 import { contains, type KeyRange } from '../../wire/key-range.ts';
@@ -73,7 +72,7 @@ export function* readCompacted(
   const next = replica.state.compactedRevision(ETCD);
   let puts: HistoryReference[] = [];
   for (let { from } = range; ;) {
-    const found = compactedChanges(replica.state, ETCD, { from, to: range.to, first, wantsPuts });
+    const found = replica.state.compactedChanges(ETCD, { from, to: range.to, first, wantsPuts });
     if (found === undefined) return undefined;
     puts = puts.concat(found.puts);
     if (found.rest === undefined) break;

@@ -105,9 +105,9 @@ export function admitPut(tx: Transaction, key: ByteString, leaseId: bigint): voi
   // An existing contender may always change its value.
   if (queued !== undefined && valueLeaseId(queued.value) === leaseId) return;
   const unserved = unservedKey(bridged, key, leaseId);
-  if (unserved !== undefined) tx.bridge!.reject!(unserved);
+  if (unserved !== undefined) tx.bridge.reject(unserved);
   if (lock !== undefined && hasDeeperKeys(tx, prefixOf(key))) {
-    tx.bridge!.reject!(claimOf(lock, key, CAUSE.nested));
+    tx.bridge.reject(claimOf(lock, key, CAUSE.nested));
   }
 }
 

@@ -66,7 +66,7 @@ export class RedisLockInspector implements LockInspector {
 
   *contended(): Iterable<string> {
     for (const [db, keyspace] of redisKeyspaces.entries()) {
-      for (const key of this.#state.contendedKeys?.(keyspace) ?? []) yield lockKey(db, key);
+      for (const key of this.#state.contendedKeys(keyspace)) yield lockKey(db, key);
     }
   }
 

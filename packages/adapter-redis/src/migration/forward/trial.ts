@@ -23,13 +23,16 @@ const WOULD_WRITE = new Error('the command would write');
 const ABOUT_DATA = /no such key|not found|index out of range/i;
 const SCRIPT_CALL = /\b(?:redis|server)\.p?call\s{0,9}\(\s{0,99}['"]([\w.-]{1,40})['"]\s{0,9}[,)]/g;
 
+const ignore = (): void => {};
+const NO_BRIDGE = { isActive: false, isStrict: false, rejectIfStrict: ignore };
+
 /** A command checks its arguments before its first write, which this transaction interrupts. */
 function unwritable(reader: StateReader, budgets: number): Transaction {
   const reading = {
     featureLevel: reader.featureLevel,
     outOfSpace: false,
-    bridge: undefined,
-    extendBudget: undefined,
+    bridge: NO_BRIDGE,
+    extendBudget: ignore,
     get: reader.get.bind(reader),
     option: reader.option.bind(reader),
     stepsLeft: budgets * reader.option(TRANSACTION_STEPS_OPTION),

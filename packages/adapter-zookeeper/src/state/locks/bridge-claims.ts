@@ -193,13 +193,13 @@ export function admitCreate(change: TreeChange, operation: CreateOperation): Cre
   if (isPlain(node) && change.find(nodeKey(node.path)) !== undefined) return operation;
   const bridged = bridgedPaths(tx);
   const unserved = unservedNode(bridged, node);
-  if (unserved !== undefined) tx.bridge!.reject!(unserved);
+  if (unserved !== undefined) tx.bridge.reject(unserved);
   const lock = bridged.at(parent);
   if (lock === undefined) return operation;
-  if (parent.length > LOCK_PATH_BYTES_MAX) tx.bridge!.reject!(claimOf(lock, node.path, CAUSE.long));
+  if (parent.length > LOCK_PATH_BYTES_MAX) tx.bridge.reject(claimOf(lock, node.path, CAUSE.long));
   if (!sequential) {
     const outer = disturbedLock(tx, node.path, Boolean(operation.data?.length));
-    return outer ? tx.bridge!.reject!(claimOf(outer, node.path, CAUSE.nested)) : operation;
+    return outer ? tx.bridge.reject(claimOf(outer, node.path, CAUSE.nested)) : operation;
   }
   const siblings = siblingsIn(change, parent);
   // A LeaderLatch only logs a refusal, but accepts the name in the reply. So rename its node.
@@ -207,7 +207,7 @@ export function admitCreate(change: TreeChange, operation: CreateOperation): Cre
     recipeOf(baseName(node.path)) === 'latch' && siblings.some((one) => recipeOf(one) === 'go');
   const stem = isRenamed ? readableByGo(operation.path, number) : operation.path;
   const cause = contenderCause(tx, stem + number, siblings);
-  if (cause !== undefined) tx.bridge!.reject!(claimOf(lock, node.path, cause));
+  if (cause !== undefined) tx.bridge.reject(claimOf(lock, node.path, cause));
   return isRenamed ? { ...operation, path: stem } : operation;
 }
 
