@@ -1,5 +1,5 @@
 import { forcedReleaseProcedure, isTenantPrincipal } from '@lockstep/state-machine';
-import { breakHold } from '../state/entry-writes.ts';
+import { breakHold } from '../state/locks/end-hold.ts';
 import { holdOf } from '../state/locks/recognize.ts';
 import { ProcedureId } from './ids.ts';
 

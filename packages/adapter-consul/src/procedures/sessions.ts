@@ -13,8 +13,8 @@ import {
 import type { Lease, Procedure, Transaction } from '@lockstep/state-machine';
 import { chargeToLease } from '@lockstep/state-machine';
 import { tenantOf } from '@lockstep/tenants';
-import { vacate } from '../state/entry-writes.ts';
 import { leaseOfSession, SESSION_LEASE, SESSIONS, type Session } from '../state/keyspaces.ts';
+import { vacate } from '../state/locks/end-hold.ts';
 import { heldKeyAt, holdOf, holdPlaceOf } from '../state/locks/recognize.ts';
 import { CATALOG } from '../state/services/catalog.ts';
 import { findOwn } from '../state/services/pinning.ts';

@@ -1,11 +1,12 @@
+// Writes keys, and keeps a tombstone for each deleted one. A prefix's index is the newest revision
+// among its keys and tombstones, so a blocking query on `a/` wakes when `a/1` is deleted.
 import type { ByteString } from '@lockstep/model';
 import { SINCE } from '@lockstep/model';
 import type { Transaction } from '@lockstep/state-machine';
 import { boundsShares, cacheBytesMax, keyspaceMemory, notePressure } from '@lockstep/state-machine';
 import { tenantOf } from '@lockstep/tenants';
 import { FORGOTTEN } from './indexes.ts';
-import { DELETED_PREFIXES, ENTRIES, type Entry, SESSIONS, TOMBSTONES } from './keyspaces.ts';
-import { holdOf, holdPlaceOf } from './locks/recognize.ts';
+import { DELETED_PREFIXES, ENTRIES, type Entry, TOMBSTONES } from './keyspaces.ts';
 import { mergeTombstones, tombstoneBytes } from './merge-tombstones.ts';
 
 export const TOMBSTONES_MAX = 10_000;
@@ -16,7 +17,15 @@ export function putEntry(tx: Transaction, key: ByteString, entry: Entry): void {
   if (tx.put(ENTRIES, key, entry).version === 1) tx.delete(TOMBSTONES, key);
 }
 
-/** The keys must exist. A full store keeps no tombstones, so a delete always frees space. */
+/**
+ * The keys must exist. Their deletion is recorded as exactly as there is room for:
+ *
+ * 1. Usually each key gets its own tombstone.
+ * 2. If there are too many, neighbours are merged: `a/1` and `a/2` become the deleted prefix `a/`.
+ *    The index of `a/3` may then rise too, which only wakes its queries needlessly.
+ * 3. In a full store, where a delete must free space, one tombstone replaces all, and every
+ *    prefix's index rises. Logs from before `SINCE.consulDeletedPrefixes` also do this for 2.
+ */
 export function deleteEntries(tx: Transaction, keys: readonly ByteString[]): void {
   if (keys.length === 0) return;
   for (const key of keys) tx.delete(ENTRIES, key);
@@ -41,19 +50,4 @@ function overflows(tx: Transaction, keys: readonly ByteString[]): boolean {
   const tenant = tenantOf(tx, tx.principal);
   if (tenant && bytes > USUAL_BYTES_MAX * keys.length) notePressure(tx, tenant.id, 'deletions');
   return true;
-}
-
-/** Marks held keys as free, or deletes them. The caller must end their holds. */
-export function vacate(tx: Transaction, keys: readonly ByteString[], deletes: boolean): void {
-  if (deletes) deleteEntries(tx, keys);
-  else for (const key of keys) putEntry(tx, key, { ...tx.get(ENTRIES, key)!.value, session: '' });
-}
-
-/** Ends a hold, mirror or lock-delay at once. The key is treated as when its session ends. */
-export function breakHold(tx: Transaction, key: ByteString): void {
-  const hold = holdOf(tx, key)?.value;
-  if (hold === undefined) return;
-  tx.delete(...holdPlaceOf(key));
-  if (hold.session === '') return;
-  vacate(tx, [key], tx.get(SESSIONS, hold.session)?.value.deletesKeys ?? hold.ownsEntry);
 }

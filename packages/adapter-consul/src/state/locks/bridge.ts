@@ -1,8 +1,9 @@
 import { fromByteString } from '@lockstep/model';
 import type { KeyPlace, KeyspaceDefinition } from '@lockstep/state-machine';
-import { breakHold, putEntry } from '../entry-writes.ts';
+import { putEntry } from '../entry-writes.ts';
 import { ENTRIES, type Hold, KEY_BYTES_MAX, KEY_HOLDS, NAMED_HOLDS } from '../keyspaces.ts';
 import { keyAddress, namedAddress } from './bridge-address.ts';
+import { breakHold } from './end-hold.ts';
 import { heldKeyAt, holdPlaceOf, MIRROR_SESSION } from './recognize.ts';
 import { placeName, unservedIn } from './unserved-claims.ts';
 
