@@ -30,7 +30,7 @@ export { sharePasswordHashes } from './procedures/move.ts';
 export { ProcedureId } from './procedures/outcome.ts';
 export { etcdExtension } from './procedures/procedures.ts';
 export { routes } from './services/routes.ts';
-export { refusal } from './session/admission.ts';
+export { refusal } from './session/call-checks.ts';
 export { isLateGrpcJsResponse } from './session/grpc-js/late-response.ts';
 export { isEtcdAuthEnabled } from './state/auth/keyspaces.ts';
 export {

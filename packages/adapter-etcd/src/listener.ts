@@ -16,7 +16,7 @@ import { WatchHub } from './local/hub.ts';
 import { LeaderMonitor } from './local/leader-monitor.ts';
 import { DEFAULT_SETTINGS, EtcdServer, type EtcdServerSettings } from './local/server.ts';
 import { routes } from './services/routes.ts';
-import { onceStarted } from './session/admission.ts';
+import { onceStarted } from './session/call-checks.ts';
 import { register } from './session/connections.ts';
 import { Gateway } from './session/gateway/gateway.ts';
 import { acceptWebSockets } from './session/gateway/web-socket.ts';

@@ -19,11 +19,11 @@ import {
   type PeerAddress,
 } from '@lockstep/model';
 import { type WebSocket, WebSocketServer } from 'ws';
-import { Admission, type Verify } from './admission.ts';
 import { Connection, type ConnectionEvents } from './connection.ts';
 import { ConnectionLimiter, limitConnections, originOf } from './connection-limiter.ts';
 import { Dialler } from './dialler.ts';
 import { type FeatureLevels, type Handshake, PEER_PROTOCOL } from './handshake.ts';
+import { Admission, type Verify } from './handshake-checks.ts';
 import {
   isUsable,
   LOCATION_LIFE_MS,

@@ -8,9 +8,16 @@ import type { Request, RequestParser } from '../wire/codec.ts';
 import { tooLarge } from '../wire/errors.ts';
 import { error, NULL_ARRAY } from '../wire/reply.ts';
 import { mayRunScript, withAdminRight } from './administration.ts';
-import { admit, EXEC_ABORT, isErrorReply, onlyReads, RUNS_IN_MULTI, reject } from './admission.ts';
 import type { Authentication } from './authentication.ts';
 import { LoggedCall, NO_COMMAND, ReadBatch, ReadCall } from './call.ts';
+import {
+  admit,
+  EXEC_ABORT,
+  isErrorReply,
+  onlyReads,
+  RUNS_IN_MULTI,
+  reject,
+} from './command-checks.ts';
 import { kindOf, kindOfTransaction } from './command-kind.ts';
 import { encodeCommand } from './held-commands.ts';
 import { HeldRun } from './held-run.ts';

@@ -11,7 +11,7 @@ import type { LocalStep, QueuedCommand } from '../procedures/queued-commands.ts'
 import type { ClientIdentity } from '../state/command.ts';
 import { error, isError, type Reply } from '../wire/reply.ts';
 import { mayRunScript, withAdminRight } from './administration.ts';
-import { forbids } from './admission.ts';
+import { forbids } from './command-checks.ts';
 import { runLocal } from './held-commands.ts';
 
 /** Inside MULTI, Redis allows SUBSCRIBE and PSUBSCRIBE, but not these. */

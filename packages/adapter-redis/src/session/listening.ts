@@ -12,8 +12,8 @@ import { countWork, WORK } from '@lockstep/model';
 import type { ClientSession, SessionCommand } from '../local/client-session.ts';
 import type { Request } from '../wire/codec.ts';
 import { type Reply, replyBytes } from '../wire/reply.ts';
-import { forbids } from './admission.ts';
 import type { Call } from './call.ts';
+import { forbids } from './command-checks.ts';
 import { runLocal } from './held-commands.ts';
 import type { ReplyQueue } from './reply-queue.ts';
 

@@ -7,7 +7,7 @@
 //   a holder            renews ▌               renews ▌
 //   the log      ████          ▌     ████             ▌  ████
 //
-// admission.ts decides who waits, and submitted.ts charges a command. While the log stalls, a
+// next-request.ts decides who waits, and submitted.ts charges a command. While the log stalls, a
 // command that has waited for the request timeout fails here.
 import {
   countWork,
@@ -21,12 +21,12 @@ import {
   WORK,
 } from '@lockstep/model';
 import type { Account, FlowHost } from './account.ts';
-import { Admission, type Awaited } from './admission.ts';
 import { nextPeak } from './cost-classes.ts';
 import { Demand, type Estimate, LONG_MS, mostMs, NO_DATA } from './demand.ts';
 import type { FlowScheduler } from './flow-scheduler.ts';
 import { type Lane, leaveLanes, type Waiting } from './lanes.ts';
 import { linger } from './linger.ts';
+import { Admission, type Awaited } from './next-request.ts';
 import { QUANTUM_MS } from './share.ts';
 import { overheadMs, Submitted } from './submitted.ts';
 import type { CommandWaiter } from './submitter.ts';

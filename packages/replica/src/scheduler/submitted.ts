@@ -1,10 +1,10 @@
 import { invariant, type LockstepError, type Sequence, takeWork, WORK } from '@lockstep/model';
 import type { CommandOutcome } from '@lockstep/state-machine';
 import type { Account, FlowHost } from './account.ts';
-import type { Admission } from './admission.ts';
 import type { Budget } from './budget.ts';
 import { nextPeak } from './cost-classes.ts';
 import type { Demand } from './demand.ts';
+import type { Admission } from './next-request.ts';
 import type { Caller, CommandWaiter } from './submitter.ts';
 
 /** The nth command beyond the trusted number of its kind takes n times this part of the window. */

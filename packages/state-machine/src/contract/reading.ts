@@ -153,7 +153,7 @@ export interface StateReader {
 
   /** Oldest revision that can be read of a keyspace with history; 0 before any compaction. */
   compactedRevision(keyspace: AnyKeyspace): Revision;
-  /** Undefined if the watcher has lost a change, or a client's own compaction has passed it. */
+  /** The watcher's events up to the compacted revision. Undefined if some may be lost. */
   compactedChanges(keyspace: AnyKeyspace, watch: CompactedWatch): CompactedChanges | undefined;
   /** The bytes of old versions for each free byte, at the tighter limit. */
   oldBytesPerFreeByte(keyspace: AnyKeyspace): number;

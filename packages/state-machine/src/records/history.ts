@@ -150,7 +150,6 @@ export class HistoryTable {
     this.memoryBytes += lastVersionMemory(slot);
   }
 
-  /** The watcher's events up to the compacted revision. Undefined if some may be lost. */
   compactedChanges({ from, to, first, wantsPuts }: CompactedWatch): CompactedChanges | undefined {
     const { deletions, compacted } = this;
     if (deletions.until !== compacted || first < deletions.since) return undefined;

@@ -506,7 +506,7 @@ export const LATE_REQUESTS: readonly Mutant[] = [
     killedBy: ['ShortPipelineWhole'],
     edits: [
       {
-        file: `${REPLICA}/scheduler/admission.ts`,
+        file: `${REPLICA}/scheduler/next-request.ts`,
         find: 'const FOLLOWERS_MAX = 15;',
         replace: 'const FOLLOWERS_MAX = 0;',
       },

@@ -8,7 +8,7 @@ import { StatusCode } from '../../wire/errors.ts';
 import type { Route } from '../../wire/route.ts';
 import { partsMax, SlicedMessage } from '../../wire/rpc.ts';
 import { runSteps } from '../../wire/steps.ts';
-import { refusal } from '../admission.ts';
+import { refusal } from '../call-checks.ts';
 import { connectionOf } from '../connections.ts';
 import { REFUSALS } from '../grpc/status.ts';
 import { timeoutMs } from '../grpc/timeout.ts';

@@ -12,7 +12,7 @@ import type { EtcdServer } from '../../local/server.ts';
 import { BackPressure } from '../../wire/back-pressure.ts';
 import type { RpcError, StreamCall } from '../../wire/call.ts';
 import type { ClientConnection } from '../../wire/connection.ts';
-import { refusal } from '../admission.ts';
+import { refusal } from '../call-checks.ts';
 import { connectionOf } from '../connections.ts';
 import type { Endpoint, Gateway } from './gateway.ts';
 import { metadataOf, responseJson } from './http-call.ts';

@@ -16,7 +16,7 @@ import {
   SlicedMessage,
   TooManyParts,
 } from '../../wire/rpc.ts';
-import { refusal } from '../admission.ts';
+import { refusal } from '../call-checks.ts';
 import { type Carrier, MessageStream, PREFIX, PREFIX_BYTES } from '../message-stream.ts';
 import {
   PIPELINE_REQUEST_BYTES_MAX,

@@ -3,7 +3,7 @@
 import type { ByteString } from '@lockstep/model';
 import { encodeCall } from '../../client/resp-client.ts';
 import { resolveCommand } from '../../commands/command-table.ts';
-import { admit, isErrorReply } from '../../session/admission.ts';
+import { admit, isErrorReply } from '../../session/command-checks.ts';
 import { runLocal } from '../../session/held-commands.ts';
 import type { Session } from '../../session/session.ts';
 import { FULL_LIMITS } from '../../state/request-limits.ts';

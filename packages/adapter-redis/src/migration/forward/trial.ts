@@ -10,7 +10,7 @@ import {
 import { MEMBER } from '../../acl/user-table.ts';
 import { commandTable, resolveCommand } from '../../commands/command-table.ts';
 import { CommandExecution } from '../../procedures/execution.ts';
-import { isErrorReply } from '../../session/admission.ts';
+import { isErrorReply } from '../../session/command-checks.ts';
 import { hasFlag } from '../../state/command.ts';
 import { requestLimits } from '../../state/request-limits.ts';
 import { isError } from '../../wire/reply.ts';

@@ -2,7 +2,7 @@ import { printable } from '@lockstep/model';
 import type { Replica } from '@lockstep/replica';
 import { resolveCommand } from '../../commands/command-table.ts';
 import { administrationRefusal } from '../../session/administration.ts';
-import { forbids, isErrorReply } from '../../session/admission.ts';
+import { forbids, isErrorReply } from '../../session/command-checks.ts';
 import type { Session } from '../../session/session.ts';
 import { forwardingOf, type Use, withUse } from '../../state/forwarding.ts';
 import { scriptKeyspace } from '../../state/keyspaces.ts';
