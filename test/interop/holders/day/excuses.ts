@@ -15,7 +15,7 @@ const FAILED_CALL = 'the hold count is not 0 after a failed call';
 
 /**
  * A restart excuses only what the original shows too, with the same programs and way of connecting.
- * docs/internals/ordinary-day.md has the counts of both. Measure the original before you add a case.
+ * docs/internals/holders.md lists the cases. Measure the original before you add a case.
  */
 export function restartExcuses(
   { program, way }: Client,

@@ -1,4 +1,4 @@
-// The long run of the ordinary day. docs/internals/ordinary-day.md describes the options.
+// The long run of the ordinary day. ../README.md describes the options.
 import { join, relative } from 'node:path';
 import { parseArgs } from 'node:util';
 import { chosen, chosenWays, count, refuse, starter } from '../options.ts';
