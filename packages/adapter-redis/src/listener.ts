@@ -233,6 +233,7 @@ function attach(
     'keepAliveMs' in session ? session.keepAliveMs : keepAliveMs(session),
   );
   if (server === core) onDismissal(socket, () => session.end());
+  if ('flow' in session) session.flow.client.mayHangUp = true;
   socket.on('data', (chunk: Buffer) => session.receive(chunk));
   // A client that has half-closed may still be reading.
   socket.allowHalfOpen = true;

@@ -147,3 +147,33 @@ it('refuses to be asked for room outside a task', () => {
   const flow = clients.connect({ protocol: 'x', host: '10.0.0.1' }).newFlow();
   expect(() => flow.maySubmit('put', 10)).toThrow('inside a task');
 });
+
+describe('a client whose adapter reports a hang-up', () => {
+  function openAfterGap() {
+    const member = openMember();
+    const [retry, abandoned] = [member.connect(), member.connect()];
+    for (const { client } of [retry, abandoned]) client.mayHangUp = true;
+    member.work(100);
+    return { ...member, retry, abandoned };
+  }
+
+  it('writes after a gap only when those that have hung up have written', () => {
+    const { retry, abandoned, time } = openAfterGap();
+    const order: string[] = [];
+    retry.write('set', 0.01, () => order.push('retry'));
+    abandoned.write('set', 0.01, () => order.push('abandoned'));
+    time.step();
+    abandoned.client.hungUp();
+    time.settle();
+    expect([order, retry.client.throttledMs]).toEqual([['abandoned', 'retry'], 0]);
+  });
+
+  it('reads at once after a gap, and writes at once without one', () => {
+    const { retry, time } = openAfterGap();
+    retry.read(0.01);
+    expect(retry.answers).toEqual(['read']);
+    time.settle();
+    retry.write('set', 0.01);
+    expect(retry.flow.isThrottled).toBe(false);
+  });
+});

@@ -100,7 +100,10 @@ export class HttpFront implements CallHost {
       connection.isDismissed = true;
       for (const call of connection.calls) call.answerEarly?.();
     });
+    connection.client.mayHangUp = true;
+    socket.prependListener('end', () => connection.client.hungUp());
     socket.once('close', () => {
+      connection.client.hungUp();
       this.#connections.delete(socket);
       this.#sender.forget(socket);
       connection.relay?.destroy();

@@ -1,8 +1,9 @@
 import { type Clock, countLate, EMPTY_BYTES, LATE_MS, type LockstepError } from '@lockstep/model';
 import type { Caller, CommandWaiter, Estimate, Flow } from '@lockstep/replica';
 import type { CommandOutcome } from '@lockstep/state-machine';
-import { CANCELLED, type Call, type Done } from '../wire/call.ts';
+import { CANCELLED, type Call, type Done, FAILED } from '../wire/call.ts';
 import type { Write } from '../wire/connection.ts';
+import { stopIfWrong } from '../wire/stop-if-wrong.ts';
 
 export interface LateWaiter extends CommandWaiter, Pick<Caller, 'appliedLate'> {
   /** The command has left the scheduler, so a closed connection no longer drops it. */
@@ -54,7 +55,13 @@ export class CallWaiter implements Write, Caller, CommandWaiter {
     this.#command = EMPTY_BYTES;
     this.estimate = undefined;
     this.#waiter.submitted?.();
-    flow.submit(command, this, this.#isDeferred);
+    // After a wait in the scheduler, the call's handler is no longer there to catch it.
+    try {
+      flow.submit(command, this, this.#isDeferred);
+    } catch (error) {
+      this.#refused(FAILED);
+      stopIfWrong(error);
+    }
   }
 
   /**

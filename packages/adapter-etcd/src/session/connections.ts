@@ -27,6 +27,8 @@ export function register(server: EtcdServer, socket: Socket): ClientConnection {
   connection.mayReadProtocol = (protocol) => mayReadProtocol(socket, protocol);
   if (connection.isAdministrator) server.identity.gate.exempt(connection.client);
   connections.set(socket, connection);
+  connection.client.mayHangUp = true;
+  socket.prependListener('end', () => connection.client.hungUp());
   socket.once('close', () => connection.hungUp());
   return connection;
 }

@@ -14,6 +14,9 @@ export function rpcError(name: EtcdErrorName): RpcError {
 /** The client never receives this error, but metrics count it. */
 export const CANCELLED: RpcError = { code: StatusCode.Cancelled, message: 'context canceled' };
 
+/** The server threw an exception. */
+export const FAILED: RpcError = { code: StatusCode.Unknown, message: 'Unknown error' };
+
 /** One request as a service sees it, over gRPC or the JSON gateway. */
 export interface Call {
   /** A request header in lower case; undefined when absent. */

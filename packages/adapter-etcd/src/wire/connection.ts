@@ -119,6 +119,7 @@ export class ClientConnection {
 
   /** What its client has sent is still read, and each write decides whether it still starts. */
   hungUp(): void {
+    this.client.hungUp();
     this.calls.linger(() => {
       this.inputEnded?.();
       this.writes.linger(() => this.client.end(), LAST_REQUESTS_MS);

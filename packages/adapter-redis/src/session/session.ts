@@ -211,6 +211,7 @@ export class Session implements ClientSession, Consumer {
 
   /** The client has half-closed. Pending requests are answered, then the connection ends. */
   receivedAll(): void {
+    this.flow.client.hungUp();
     if (!this.hasSentAll) this.#replies.hungUpMs = this.flow.client.input.now()?.earliestMs ?? 0;
     this.#input.hasSentAll = true;
     this.drained();
@@ -218,6 +219,7 @@ export class Session implements ClientSession, Consumer {
 
   /** The socket is gone. As in Redis, the requests that were read from it still run. */
   disconnected(): void {
+    this.flow.client.hungUp();
     if (this.closed || this.#linger !== undefined) return;
     if (!this.isSendingParts && (!this.#input.hasUnstarted || this.#replies.ending)) {
       this.close();

@@ -67,6 +67,8 @@ export class Client implements Account {
   group: Group;
   /** The peak cost of its recent requests. */
   recentMs = NEW_SCRIPT_MS;
+  /** An adapter that calls `hungUp` sets this. Its writes then follow those that were given up. */
+  mayHangUp = false;
   readonly #host: ClientHost;
   readonly #flows = new Set<Flow>();
   #tenant: string | undefined;
@@ -116,6 +118,12 @@ export class Client implements Account {
     if (this.#hasEnded) flow.close();
     else this.#flows.add(flow);
     return flow;
+  }
+
+  /** The client sends no more. Call it before the adapter acts on that. */
+  hungUp(): void {
+    this.mayHangUp = false;
+    for (const flow of this.#flows) flow.stopAwaitingPolls();
   }
 
   /** The connection has closed. Closes its flows. */

@@ -8,6 +8,8 @@ export interface Account {
   readonly group: Group;
   readonly requests: number;
   readonly bytesOut: number;
+  /** It has not hung up, and its adapter will report when it does. */
+  readonly mayHangUp: boolean;
   workMs: number;
   recentMs: number;
   flowThrottled(nowMs: number): void;

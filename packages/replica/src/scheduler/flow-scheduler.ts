@@ -1,6 +1,7 @@
 import type { Clock, Scheduler, Timer } from '@lockstep/model';
 import { Budget } from './budget.ts';
 import { CostClasses } from './cost-classes.ts';
+import { GapWatch } from './gap-watch.ts';
 import { Lanes, type Waiter, type Waiting } from './lanes.ts';
 import { type Member, MemberTurns } from './member-turns.ts';
 import { type Group, Resource } from './resource.ts';
@@ -28,6 +29,7 @@ export class FlowScheduler {
   readonly stepSpacing: Spacing;
   readonly commandSpacing: Spacing;
   readonly turns: MemberTurns | undefined;
+  readonly gaps: GapWatch;
   readonly stepCosts = new CostClasses();
   readonly commandCosts = new CostClasses();
   readonly clock: SchedulerPorts['clock'];
@@ -54,6 +56,7 @@ export class FlowScheduler {
     this.clock = clock;
     this.isFair = isFair;
     this.#scheduler = scheduler;
+    this.gaps = new GapWatch(scheduler);
     const wake = (): void => this.wake();
     const setTimer = clock.setTimer?.bind(clock);
     const roundTripMs = (): number => this.#windows.roundTripMs;

@@ -49,13 +49,15 @@ export class Flow<C extends Account> {
   readonly #scheduler: FlowScheduler;
   readonly #tasks = new Tasks();
   readonly #admission: Admission;
-  #state: 'idle' | 'running' | 'throttled' = 'idle';
+  #state: 'idle' | 'running' | 'throttled' | 'awaiting polls' = 'idle';
   #isClosed = false;
   /** What `maySubmit` has admitted in this step. */
   #command: Demand | 'timed out' | undefined;
   #unpaidBytes = 0;
   /** Since when it has had tasks that wait. */
   #backlogSinceMs: number | undefined;
+  /** For how many iterations its commands let those of closed connections pass; see gap-watch.ts. */
+  #pollsToWait = 0;
 
   constructor(client: C, host: FlowHost) {
     this.client = client;
@@ -66,7 +68,7 @@ export class Flow<C extends Account> {
 
   /** True while a task waits for the scheduler. Stop reading from the client meanwhile. */
   get isThrottled(): boolean {
-    return this.#state === 'throttled';
+    return this.#state === 'throttled' || this.#state === 'awaiting polls';
   }
 
   /** The same as `isThrottled`. */
@@ -85,7 +87,10 @@ export class Flow<C extends Account> {
     countWork(WORK.event);
     const nowMs = this.#scheduler.clock.monotonicMs();
     this.#tasks.add(task, nowMs);
-    if (this.#state === 'idle') this.#proceed(nowMs);
+    if (this.#state !== 'idle') return;
+    const { isFair, gaps } = this.#scheduler;
+    this.#pollsToWait = this.client.mayHangUp && isFair ? gaps.pollsToWait(nowMs) : 0;
+    this.#proceed(nowMs);
   }
 
   received(bytes: number): void {
@@ -136,6 +141,10 @@ export class Flow<C extends Account> {
     const admission = this.#admission;
     const costs = this.#scheduler.commandCosts.of(kind, bytes, mostMs(estimate));
     const demand = new Demand(costs, estimate, overheadMs(bytes), admission.inFlightMs);
+    if (this.#pollsToWait > 0) {
+      admission.awaited = { resource: log, demand };
+      return false;
+    }
     const isLong = demand.expectedMs >= LONG_MS;
     if (!admission.admit(isLong ? longCommands : log, demand)) {
       this.#command = this.#hasTimedOut ? 'timed out' : undefined;
@@ -240,6 +249,12 @@ export class Flow<C extends Account> {
     this.resume();
   }
 
+  /** Called by `Client` when it hangs up, and otherwise when the sockets have been polled. */
+  stopAwaitingPolls(): void {
+    this.#pollsToWait = 0;
+    if (this.#state === 'awaiting polls') this.#proceed(this.#scheduler.clock.monotonicMs());
+  }
+
   /** Runs tasks until none is left, or one has to wait. */
   #proceed(startMs: number): void {
     const scheduler = this.#scheduler;
@@ -267,6 +282,12 @@ export class Flow<C extends Account> {
 
   #wait({ resource, demand }: Awaited, nowMs: number): void {
     const scheduler = this.#scheduler;
+    if (this.#pollsToWait > 0 && resource === scheduler.log) {
+      this.#state = 'awaiting polls';
+      this.#backlogSinceMs ??= nowMs;
+      scheduler.gaps.afterPolls(this.#pollsToWait, () => this.stopAwaitingPolls());
+      return;
+    }
     scheduler.wake();
     if (resource === scheduler.log) {
       probe('flow waits for room in the log');

@@ -1,8 +1,8 @@
 import { headerBlock } from '../../http2/header-block.ts';
-import { type RpcError, rpcError } from '../../wire/call.ts';
+import { FAILED, type RpcError, rpcError } from '../../wire/call.ts';
 import { StatusCode } from '../../wire/errors.ts';
 
-const { Internal, DeadlineExceeded, ResourceExhausted, Unimplemented, Unknown } = StatusCode;
+const { Internal, DeadlineExceeded, ResourceExhausted, Unimplemented } = StatusCode;
 
 /** Errors of the RPC layer itself, with the texts that clients know from @grpc/grpc-js. */
 export const REFUSALS = {
@@ -19,7 +19,7 @@ export const REFUSALS = {
     message: 'Received a second request message for a method that takes one',
   },
   tooLate: { code: DeadlineExceeded, message: 'Deadline exceeded' },
-  failed: { code: Unknown, message: 'Unknown error' },
+  failed: FAILED,
 } as const satisfies Record<string, RpcError>;
 
 /**
