@@ -58,7 +58,7 @@ func newSession(parent context.Context, to endpoint, onError func(*session, erro
 	}
 	conn, err := grpc.NewClient("dns:///"+to.address, grpc.WithTransportCredentials(security),
 		grpc.WithDisableServiceConfig(), grpc.WithDefaultServiceConfig(shuffleAddresses),
-		grpc.WithUserAgent("lockstep-client-go"), grpc.WithIdleTimeout(0),
+		grpc.WithUserAgent("lockstep-client-go"), grpc.WithIdleTimeout(0), grpc.WithNoProxy(),
 		grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(math.MaxInt32)))
 	if err != nil {
 		return nil, err
