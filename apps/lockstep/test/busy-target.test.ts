@@ -1,7 +1,7 @@
 // A temporary error of the target is never damage.
 import { once } from 'node:events';
 import { readFileSync, statSync } from 'node:fs';
-import { createServer } from 'node:http';
+import { createServer, type RequestListener } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { join, relative } from 'node:path';
 import { Archive, openTarget } from '@lockstep/backup';
@@ -27,7 +27,7 @@ async function serveFailing(status: number, code: string, times: number): Promis
     return `<Contents><Key>${key}</Key><Size>${statSync(path).size}</Size></Contents>`;
   });
   let failed = 0;
-  const server = createServer(({ url }, response) => {
+  await serveS3(({ url }, response) => {
     const path = join(root, url!.split('?')[0]!);
     if (!paths.includes(path)) {
       response.end(`<ListBucketResult>${listed.join('')}</ListBucketResult>`);
@@ -35,6 +35,11 @@ async function serveFailing(status: number, code: string, times: number): Promis
       response.writeHead(status).end(`<Error><Code>${code}</Code><Message>No</Message></Error>`);
     } else response.end(readFileSync(path));
   });
+  return root;
+}
+
+async function serveS3(answer: RequestListener): Promise<void> {
+  const server = createServer(answer);
   await once(server.listen(0, '127.0.0.1'), 'listening');
   const env = s3Environment(`http://127.0.0.1:${(server.address() as AddressInfo).port}`);
   for (const [name, value] of Object.entries(env)) vi.stubEnv(name, value);
@@ -42,7 +47,6 @@ async function serveFailing(status: number, code: string, times: number): Promis
     vi.unstubAllEnvs();
     server.close();
   });
-  return root;
 }
 
 it.each([
@@ -58,6 +62,7 @@ it.each([
   [503, 'SlowDown'],
   [500, 'InternalError'],
   [429, 'TooManyRequests'],
+  [409, 'ConditionalRequestConflict'],
   [400, 'RequestTimeout'],
   [400, 'KMS.ThrottlingException'],
 ])('%d %s is no damage, however long it lasts', async (status, code) => {
@@ -66,4 +71,19 @@ it.each([
   const archive = await Archive.open(await openTarget(PLACE));
   await expect(archive.summary(archive.timeline().logs[0]!)).rejects.toThrow('try again');
   expect(archive.damaged.size).toBe(0);
+});
+
+it.each([
+  [200, true],
+  [412, false],
+])('a write that meets another one is repeated, and then gets %d', async (status, isNew) => {
+  let writes = 0;
+  await serveS3((request, response) => {
+    request.resume();
+    if (request.method !== 'PUT') response.end('<ListBucketResult></ListBucketResult>');
+    else if (writes++ > 0) response.writeHead(status).end();
+    else response.writeHead(409).end('<Error><Code>ConditionalRequestConflict</Code></Error>');
+  });
+  const target = await openTarget(PLACE);
+  expect(await target.put('piece', [Buffer.from('x')])).toBe(isNew);
 });

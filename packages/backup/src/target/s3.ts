@@ -22,7 +22,8 @@ const PART_BYTES = 5 * 1024 * 1024;
 const PRECONDITION_FAILED = 412;
 const INSUFFICIENT_STORAGE = 507;
 const TEMPORARY_STATUS = /^(408|429|5(?!01)\d\d)$/;
-const TEMPORARY_NAME = /SlowDown|Throttl|LimitExceeded|RequestTimeout|OperationAborted/;
+const TEMPORARY_NAME =
+  /SlowDown|Throttl|LimitExceeded|RequestTimeout|OperationAborted|RequestConflict/;
 
 type Request = { abortSignal?: AbortSignal };
 type Ask = <T>(send: (request: Request) => Promise<T>) => Promise<T>;
@@ -68,6 +69,7 @@ export class S3Target implements Target {
         ...(httpsAgent && { httpsAgent }),
       },
     });
+    this.#client.middlewareStack.add(retryConflicts, { step: 'deserialize', priority: 'high' });
   }
 
   async put(name: string, bytes: Bytes, signal?: AbortSignal): Promise<boolean> {
@@ -178,6 +180,22 @@ export class S3Target implements Target {
       throw explained(error, action, signal);
     }
   }
+}
+
+/**
+ * S3 answers 409 while another conditional write of the same name is under way, and the client
+ * does not retry that by itself. An upload in parts must begin again, so its caller retries it.
+ */
+function retryConflicts<A, R>(
+  next: (args: A) => Promise<R>,
+  { commandName }: { commandName?: string },
+): (args: A) => Promise<R> {
+  if (commandName !== 'PutObjectCommand') return next;
+  return (args) =>
+    next(args).catch((error: S3ServiceException) => {
+      if (error.name === 'ConditionalRequestConflict') error.$retryable = {};
+      throw error;
+    });
 }
 
 /** The client's own lookup would go on to ask the cloud's metadata service, and has no default. */
