@@ -78,7 +78,7 @@ const setUser = clients.redisCall(() => ['ACL', 'SETUSER', 'default', `>${SECRET
 
 const ETCD_ROLES = { logins: ['etcd'], enable: enableEtcdRoles };
 const CERTIFICATES = { certificates: true, settings: { 'trusted-ca-file': authority.ca } };
-const ACL = { hasAcl: true, enable: (asRoot: AsRoot) => setAcl(asRoot('zookeeper')) };
+const ACL = { hasAcl: true, enable: (asRoot: AsRoot) => setAcl(asRoot('zookeeper-tls')) };
 
 const WAYS: Record<string, Way> = {
   nothing: {},
