@@ -164,3 +164,28 @@ function versionAlarms(members: readonly MemberView[]): Alarm[] {
     },
   ];
 }
+
+/** A member that missed a change of the admin token still accepts the old one. */
+export function tokenAlarms(
+  members: readonly MemberView[],
+  fingerprintsOf: (member: number) => readonly string[] | undefined,
+): Alarm[] {
+  const groups = new Map<string, string[]>();
+  for (const { id, name } of members) {
+    const tokens = fingerprintsOf(id)?.toString();
+    if (tokens !== undefined) groups.set(tokens, [...(groups.get(tokens) ?? []), name]);
+  }
+  if (groups.size <= 1) return [];
+  const listed = [...groups.values()].map((names) => names.join(', ')).join('; ');
+  return [
+    {
+      id: 'admin-tokens-differ',
+      level: 'warning',
+      reason: `These groups of members accept different admin tokens: ${listed}.`,
+      remedy:
+        'A withdrawn token may still work. Give every member the same token file ' +
+        '(docs/operations/passwords.md).',
+      command: 'lockstep doctor',
+    },
+  ];
+}

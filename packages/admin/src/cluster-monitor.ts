@@ -13,7 +13,7 @@ import { type Audit, describeAct } from './audit.ts';
 import { backupAlarms } from './backup/monitoring.ts';
 import { BridgeMonitor, type BridgeMonitorOptions } from './bridges/bridge-monitor.ts';
 import { ClientMonitor } from './clients/client-monitor.ts';
-import { clusterAlarms, withoutConsequences } from './cluster-alarms.ts';
+import { clusterAlarms, tokenAlarms, withoutConsequences } from './cluster-alarms.ts';
 import { ClusterJournal } from './cluster-journal.ts';
 import type { Instruments } from './instruments.ts';
 import { decodeReport, encodeReport, type MemberReport, REPORT_GOSSIP } from './member-report.ts';
@@ -37,6 +37,8 @@ export interface ClusterMonitorOptions {
   /** The certificates that this member uses at present. */
   readonly certificates?: () => readonly CertificateFile[];
   readonly peersSecured?: boolean;
+  /** The sorted fingerprints of the admin tokens that this member accepts at present. */
+  readonly adminTokens?: () => readonly string[];
   /** The release that a member runs. Defaults to the version in its record. */
   readonly releaseOf?: (member: MemberRecord) => string;
   /** Without it, there are no alarms about bridges. */
@@ -118,8 +120,13 @@ export class ClusterMonitor {
     const members = state.members().map((record) => this.#memberView(record, status));
     const reports = members.flatMap(({ id }) => this.#recent(id, status)?.report ?? []);
     const connectionError = (id: MemberId) => instruments?.connectionFailures.get(id)?.reason;
+    const tokensOf = (id: MemberId) =>
+      id === replica.member
+        ? this.#options.adminTokens?.()
+        : this.#recent(id, status)?.report.adminTokens;
     const alarms = withoutConsequences([
       ...clusterAlarms({ state, status, quorum, members, connectionError }),
+      ...tokenAlarms(members, tokensOf),
       ...(this.bridges?.alarms() ?? []),
       ...distinct([...this.#ownAlarms(status), ...reports.flatMap((report) => report.alarms)]),
     ]);
@@ -239,6 +246,7 @@ export class ClusterMonitor {
       alarms: this.#ownAlarms(status),
       traffic: this.#traffic,
       access: this.bridges?.report(),
+      adminTokens: this.#options.adminTokens?.(),
       busyShare: this.#busyShare(),
     };
   }

@@ -18,6 +18,8 @@ export interface MemberReport {
   readonly traffic: TrafficSamples;
   /** The authentication that its ports require. */
   readonly access?: AccessReport | undefined;
+  /** The sorted fingerprints of its admin tokens. */
+  readonly adminTokens?: readonly string[] | undefined;
   /** The part of the last seconds for which its event loop was busy. */
   readonly busyShare?: number;
 }

@@ -2,7 +2,6 @@ import { accessSync, constants, existsSync, mkdirSync, rmSync, statSync } from '
 import { dirname, join, resolve } from 'node:path';
 import { setTimeout } from 'node:timers/promises';
 import { Instruments } from '@lockstep/admin';
-import type { Credentials } from '@lockstep/listener';
 import { type FileError, type Incarnation, LockstepError } from '@lockstep/model';
 import {
   DataDirectory,
@@ -14,6 +13,7 @@ import {
   syncName,
 } from '@lockstep/storage';
 import { unwatched } from '../client/stall-limit.ts';
+import type { Security } from '../settings/security.ts';
 import type { Settings } from '../settings/settings.ts';
 import { BootstrapGate } from './bootstrap-gate.ts';
 import { PERMIT_FILE } from './bootstrap-permit.ts';
@@ -63,7 +63,7 @@ export interface MemberData {
 export async function openMemberData(
   settings: Settings,
   say: (text: string) => void,
-  peers?: Credentials,
+  security: Partial<Security> = {},
   instruments = new Instruments(),
   gate = new BootstrapGate(settings, say),
 ): Promise<MemberData> {
@@ -89,7 +89,7 @@ export async function openMemberData(
     // A restore may have been killed just after it wrote the identity file.
     rmSync(join(path, RESTORE_MARKER), { force: true });
     const { directory, initial } = await openOrCreate(fileSystem, path, settings, () =>
-      untilDecided(path, () => unwatched(bootstrapOrJoin(settings, say, gate, peers))).finally(
+      untilDecided(path, () => unwatched(bootstrapOrJoin(settings, say, gate, security))).finally(
         () => {
           gate.refusal = undefined;
         },
@@ -109,7 +109,7 @@ export async function openMemberData(
     await unlock();
     if (!(error instanceof DirectoryReplaced)) throw error;
     say(`${path} was mounted or replaced: opening it again.`);
-    return openMemberData(settings, say, peers, instruments, gate);
+    return openMemberData(settings, say, security, instruments, gate);
   }
 }
 

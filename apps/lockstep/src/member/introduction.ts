@@ -16,6 +16,8 @@ export interface ClusterDescription {
   readonly voters: readonly MemberId[];
   /** The revision floor of a cluster that was bootstrapped with one. */
   readonly floor?: Revision | undefined;
+  /** From `tokenFingerprints`. */
+  readonly adminTokens?: readonly string[];
   /** Why the caller's certificate was refused. It then gets only `cluster` and `removed`. */
   readonly refusal?: string;
 }

@@ -1,6 +1,6 @@
-import type { Credentials } from '@lockstep/listener';
 import { LockstepError, type MemberId, type Revision } from '@lockstep/model';
 import { formatAddress, parseCluster } from '../settings/option-value.ts';
+import type { Security } from '../settings/security.ts';
 import type { Settings } from '../settings/settings.ts';
 import type { BootstrapGate } from './bootstrap-gate.ts';
 import {
@@ -15,6 +15,7 @@ import {
 } from './initial-cluster.ts';
 import { askPeers, type ClusterDescription, type DescribedMember } from './introduction.ts';
 import { clockFloor } from './revision-floor.ts';
+import { refuseUnknownToken } from './token-check.ts';
 
 /** A joining member asks this many times, once a second, before it gives up. */
 const ASKS_MAX = 30;
@@ -28,7 +29,22 @@ export async function bootstrapOrJoin(
   settings: Settings,
   say: (text: string) => void,
   gate: BootstrapGate,
-  credentials?: Credentials,
+  { peers, adminToken }: Partial<Security>,
+): Promise<InitialCluster | undefined> {
+  let latest: ClusterDescription[] = [];
+  const initial = await decide(settings, say, gate, async (addresses) => {
+    latest = await askPeers(addresses, peers);
+    return latest;
+  });
+  if (initial !== undefined) refuseUnknownToken(adminToken, latest);
+  return initial;
+}
+
+async function decide(
+  settings: Settings,
+  say: (text: string) => void,
+  gate: BootstrapGate,
+  ask: (addresses: readonly string[]) => Promise<ClusterDescription[]>,
 ): Promise<InitialCluster | undefined> {
   const initial = initialClusterOf(settings);
   const { members, self } = initial;
@@ -39,13 +55,10 @@ export async function bootstrapOrJoin(
     return { ...initial, floor: gate.floor };
   }
   if (isEnsemble(initial.text)) {
-    return (
-      (await enterEnsemble(settings, initial, say, () => askPeers(others, credentials))) ??
-      asFirst()
-    );
+    return (await enterEnsemble(settings, initial, say, () => ask(others))) ?? asFirst();
   }
   if (settings['initial-cluster-state'] === 'new') {
-    const descriptions = await askPeers(others, credentials);
+    const descriptions = await ask(others);
     const refusal = bootstrapRefusal(initial, descriptions);
     if (refusal !== undefined) throw refusal;
     const peer = descriptions.find((one) => one.members.some(({ id }) => id === self.id));
@@ -55,7 +68,7 @@ export async function bootstrapOrJoin(
   }
   const noAnswer = new LockstepError('NO_PEER_ANSWERS', others.join(', ') || "'--initial-cluster'");
   if (settings['manual-bootstrap'] === 'true') {
-    const [description] = newestFirst(await askPeers(others, credentials));
+    const [description] = newestFirst(await ask(others));
     if (description?.refusal !== undefined) gate.warnOnce(refusedText(self, description.refusal));
     try {
       if (description === undefined) throw noAnswer;
@@ -67,7 +80,7 @@ export async function bootstrapOrJoin(
     }
   }
   for (let asked = 0; asked < ASKS_MAX; asked++) {
-    const [description] = newestFirst(await askPeers(others, credentials));
+    const [description] = newestFirst(await ask(others));
     if (description?.refusal !== undefined) say(refusedText(self, description.refusal));
     if (description !== undefined) return joiningFrom(settings, initial, description);
     if (asked === 0) say(`${self.name} is joining a cluster: waiting for ${others.join(' or ')}`);

@@ -5,7 +5,9 @@ import type { Logger } from 'pino';
 import type { Security } from '../settings/security.ts';
 import { releaseOf } from '../version.ts';
 import { certificateFiles } from './certificate-files.ts';
+import { hex64 } from './initial-cluster.ts';
 import { nodeClock } from './node-ports.ts';
+import { tokenFingerprints } from './token-check.ts';
 
 /** Starts the member's cluster monitor, whose events go to the log. */
 export function startMonitor(
@@ -21,6 +23,7 @@ export function startMonitor(
     instruments,
     certificates: () => certificateFiles(security),
     peersSecured: security.peers !== undefined,
+    adminTokens: () => tokenFingerprints(security.adminToken, hex64(replica.state.clusterId)),
     releaseOf,
     bridges,
     busyMs: () => performance.eventLoopUtilization().active,

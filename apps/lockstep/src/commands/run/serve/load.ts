@@ -50,7 +50,7 @@ export async function loadMember(
     one.prepare({ settings, instruments, meter: instruments.meterOf(one.adapter.name), zoo, log }),
   );
   const say = (text: string): void => log.info(text);
-  const data = await openMemberData(settings, say, security.peers, instruments, gate);
+  const data = await openMemberData(settings, say, security, instruments, gate);
   security.localSecret?.write();
   await defaultPorts?.rememberTaken(warn);
   const journal = await openJournal(settings, data, log);

@@ -13,6 +13,7 @@ import { hex64 } from '../../../member/initial-cluster.ts';
 import type { ClusterDescription } from '../../../member/introduction.ts';
 import { describeCluster, describeToNonMember } from '../../../member/introduction.ts';
 import { KnownAddresses } from '../../../member/known-addresses.ts';
+import { tokenFingerprints } from '../../../member/token-check.ts';
 import { formatAddress, parseAddress, parseList } from '../../../settings/option-value.ts';
 import { ownPeerListener } from '../../../settings/settings.ts';
 import { electionMsOf, heldLevelOf } from './consensus-settings.ts';
@@ -37,7 +38,11 @@ export async function openPeers(
   const describe = (): ClusterDescription | null =>
     loaded.replica === undefined
       ? null
-      : { ...describeCluster(loaded.replica, hex64(initial.clusterId), initial.token), floor };
+      : {
+          ...describeCluster(loaded.replica, hex64(initial.clusterId), initial.token),
+          floor,
+          adminTokens: tokenFingerprints(security.adminToken, hex64(initial.clusterId)),
+        };
   const known = new KnownAddresses(initial);
   const own = ownPeerListener(settings);
   const [listen, ...listenAlso] = [...new Set([own, ...parseList(settings['listen-peer'])])].map(
