@@ -1,6 +1,6 @@
 // The commands of the guides, typed by root on machines that run deploy/lockstep.service.
 
-import { cpSync, mkdirSync, readdirSync, writeFileSync } from 'node:fs';
+import { cpSync, mkdirSync, readdirSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { logFile, txn } from '../../packages/adapter-zookeeper/test/zookeeper-files.ts';
@@ -94,6 +94,36 @@ describe.runIf(canRunService)('a member from `lockstep init`', () => {
     },
   );
 });
+
+it.runIf(canRunService)(
+  "a member with a password serves root's command and its own user's",
+  async () => {
+    const [admin, peer] = await freePorts(2);
+    const closed = ['ETCD', 'REDIS', 'ZOOKEEPER'].map((name) => [
+      `LOCKSTEP_LISTEN_${name}`,
+      'none',
+    ]);
+    const machine = new Machine({
+      ...Object.fromEntries(closed),
+      LOCKSTEP_LISTEN_ADMIN: `127.0.0.1:${admin}`,
+      LOCKSTEP_LISTEN_PEER: `127.0.0.1:${peer}`,
+      LOCKSTEP_REDIS_PASSWORD: 'a-password',
+    });
+    onTestFinished(() => machine.remove());
+    await machine.start();
+    await machine.ready();
+    // Under systemd, the member's user cannot enter the state directory from outside the service.
+    expect(readdirSync(machine.stateDirectory)).not.toContain('local-secret');
+    const locksAs = (uid: number) => () =>
+      machine.shell(
+        `setpriv --reuid=${uid} --regid=${uid} --clear-groups lockstep locks --admin 127.0.0.1:${admin}`,
+      );
+    const { uid } = statSync(machine.stateDirectory);
+    expect(locksAs(0)).not.toThrow();
+    expect(locksAs(uid)).not.toThrow();
+    expect(locksAs(uid + 1)).toThrow("as root or as the member's user");
+  },
+);
 
 describe.runIf(canRunService)("ZooKeeper's data", () => {
   const GUIDE = blockOf('guides/from-zookeeper.md', 'systemctl');

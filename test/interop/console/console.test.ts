@@ -1,9 +1,11 @@
 import type { Page } from 'playwright-core';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
-import type { Cluster, Member } from '../../support/cluster.ts';
+import { lockstep } from '../../../apps/lockstep/test/run-command.ts';
+import { Cluster, type Member } from '../../support/cluster.ts';
 import { Etcd } from '../../support/etcd.ts';
 import { Redis } from '../../support/redis.ts';
 import { testsWith } from '../../support/tools.ts';
+import { consoleOf } from './browser.ts';
 import { Contenders } from './contenders.ts';
 import { callRedis, expectFocus, expectText, Operator, PATIENCE } from './operator.ts';
 import { SITES } from './site.ts';
@@ -385,3 +387,29 @@ describe.runIf(testsWith('chromium')).each(SITES)(
     });
   },
 );
+
+describe.runIf(testsWith('chromium'))('a protected member without an admin token', () => {
+  const operator = new Operator(async () => {
+    const cluster = await Cluster.start(1, ['--redis-password', 'a-password']);
+    return { cluster, token: '', urlOf: consoleOf, stop: () => cluster.stop() };
+  });
+
+  it('lets the link from `lockstep console` log in once, and shows it to no request', async () => {
+    const { page, member, button } = operator;
+    const admin = `--admin=127.0.0.1:${member.ports.admin}`;
+    const newLink = async () => JSON.parse((await lockstep('console', admin, '--json')).out).link;
+    const sent: string[] = [];
+    page.on('request', (one) => sent.push(one.url().split('#')[0]!, one.headers().referer ?? ''));
+    const link = await newLink();
+    await page.goto(link);
+    await expectText(page.getByRole('grid'), 'No lock is held');
+    expect(page.url()).not.toContain('ticket');
+    await button('Log out').click();
+    await expectText(page.getByRole('main'), 'lockstep console');
+    await page.goto(link);
+    await expectText(page.getByRole('alert'), 'The link was used before');
+    await page.goto(await newLink());
+    await expectText(page.getByRole('grid'), 'No lock is held');
+    expect(sent.join()).not.toContain('ticket');
+  });
+});

@@ -1,5 +1,5 @@
-// A member that is set up from an old folder may have an admin token that the cluster has withdrawn.
-// So members compare fingerprints of their tokens, and a new member with another token does not join.
+// A member from an old folder may have an admin token that the cluster has withdrawn. So members
+// compare fingerprints of their tokens, and a new member with another token does not join.
 import { createHmac } from 'node:crypto';
 import { LockstepError } from '@lockstep/model';
 import type { Security } from '../settings/security.ts';
