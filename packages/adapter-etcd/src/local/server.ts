@@ -71,7 +71,7 @@ export interface EtcdServerSettings {
   readonly otherProtocols?: {
     /** Those that have stored data, now or earlier. */
     used(): readonly string[];
-    /** Called for each snapshot. If its caller may not read some of them, it has only etcd's data. */
+    /** Called for each snapshot. If any are unreadable, it has only etcd's data. */
     saved(unreadable: readonly string[]): void;
   };
   readonly audit?: Audit | undefined;

@@ -56,7 +56,7 @@ export class Flow<C extends Account> {
   #unpaidBytes = 0;
   /** Since when it has had tasks that wait. */
   #backlogSinceMs: number | undefined;
-  /** For how many iterations its commands let those of closed connections pass; see gap-watch.ts. */
+  /** For how many polls its commands let those of closed connections pass; see gap-watch.ts. */
   #pollsToWait = 0;
 
   constructor(client: C, host: FlowHost) {

@@ -24,7 +24,7 @@ export class GapWatch {
     this.#scheduler = scheduler;
   }
 
-  /** For a request that starts now: in how many iterations the closes that preceded it are known. */
+  /** For a request that starts now: after how many polls the closes before it are known. */
   pollsToWait(nowMs: number): number {
     if (nowMs - this.#lastMs > EXIT_MS) {
       if (this.#pollsLeft === 0) this.#scheduler.post(this.#polled);
