@@ -22,6 +22,7 @@ const (
 
 var (
 	leaseInKey     = regexp.MustCompile(`/([\da-f]{1,16})(?:-\d{1,9})?$`)
+	mirrorKey      = regexp.MustCompile(`/bridge-\d+$`)
 	permitsInValue = regexp.MustCompile(`^semaphore/(\d+) `)
 )
 
@@ -109,13 +110,27 @@ func (c claim) isBlockedBy(older []*pb.KeyValue) (bool, error) {
 	return isBlocked, nil
 }
 
-// isNested is true for a contender of a lock such as NAME/7. Its key is further down, and is named
-// after its lease. All other keys under NAME/ contend for NAME.
-func isNested(name string, kv *pb.KeyValue) bool {
-	match := leaseInKey.FindSubmatch(kv.Key[len(name)+1:])
+// isData is true for a key that never leaves the queue: it has no lease, and does not stand for
+// another protocol's holder.
+func isData(kv *pb.KeyValue) bool { return kv.Lease == 0 && !mirrorKey.Match(kv.Key) }
+
+// contends is false for data, and for a contender of a lock such as NAME/7. That key is further
+// down, and is named after its lease or is a mirror.
+func contends(name string, kv *pb.KeyValue) bool {
+	below := kv.Key[len(name)+1:]
+	if kv.Lease == 0 {
+		return !isData(kv) && !slices.Contains(below, '/')
+	}
+	match := leaseInKey.FindSubmatch(below)
 	if match == nil {
-		return false
+		return true
 	}
 	lease, _ := strconv.ParseUint(string(match[1]), 16, 64)
-	return kv.Lease != 0 && lease == uint64(kv.Lease)
+	return lease != uint64(kv.Lease)
+}
+
+// Other etcd clients wait for such a key, and it may be a holder's that has lost its lease.
+func blockedByData(name string, kv *pb.KeyValue) error {
+	return fmt.Errorf("%w: the lock %q would wait for ever for the key %q, which has no lease; move that key, or use another name",
+		ErrRefused, name, kv.Key)
 }

@@ -21,7 +21,7 @@ const (
 	watchLocalAfter = time.Second
 	leaveMin        = time.Second
 	leaveMax        = 5 * time.Second
-	// A read's limit grows by this factor when the keys of nested locks have filled it.
+	// A read's limit grows by this factor when data or nested locks have filled it.
 	wider = 32
 )
 
@@ -42,6 +42,8 @@ type contender struct {
 	lastRead answer
 	// One of these must leave before this contender can hold.
 	blockers []*pb.KeyValue
+	// It is returned once no contender is ahead. Until then, a holder may yet delete the key.
+	refusal error
 	// The blockers are not known if other keys have filled the read.
 	areBlockersKnown           bool
 	limit                      int64
@@ -214,7 +216,7 @@ func (k *contender) becomeHeir() bool {
 	found, _ := k.client.contenders.Load(k.blockers[0].CreateRevision)
 	before, isOurs := found.(*contender)
 	// A bridge can replace a key by another one with the same create revision.
-	return isOurs && k.claim.isOneLock() && bytes.Equal(before.keys[0], k.blockers[0].Key) && before.heir.Swap(k) != before
+	return isOurs && k.claim.isOneLock() && k.refusal == nil && bytes.Equal(before.keys[0], k.blockers[0].Key) && before.heir.Swap(k) != before
 }
 
 // follow watches a holder's keys until the context ends, and calls onChange after each read.
@@ -336,12 +338,15 @@ func (k *contender) queues() (reads []*pb.RequestOp) {
 
 // noteQueues finds the blockers in an answer that ends with the queues.
 func (k *contender) noteQueues(read answer) error {
-	k.blockers, k.areBlockersKnown = nil, true
+	k.blockers, k.areBlockersKnown, k.refusal = nil, true, nil
 	for at, response := range read.Responses[len(read.Responses)-len(k.claim.names):] {
 		queue := response.GetResponseRange()
-		older := slices.DeleteFunc(queue.GetKvs(), func(kv *pb.KeyValue) bool {
-			return k.token != 0 && kv.CreateRevision >= k.token || isNested(k.claim.names[at], kv)
-		})
+		name := k.claim.names[at]
+		older := slices.DeleteFunc(queue.GetKvs(), func(kv *pb.KeyValue) bool { return k.token != 0 && kv.CreateRevision >= k.token })
+		if data := slices.IndexFunc(older, isData); data >= 0 {
+			k.refusal = blockedByData(name, older[data])
+		}
+		older = slices.DeleteFunc(older, func(kv *pb.KeyValue) bool { return !contends(name, kv) })
 		if len(older) < k.claim.depth() && queue.GetMore() {
 			k.limit, k.areBlockersKnown = min(k.limit*wider, math.MaxInt32), false
 			return nil
@@ -352,5 +357,5 @@ func (k *contender) noteQueues(read answer) error {
 			return err
 		}
 	}
-	return nil
+	return k.refusal
 }

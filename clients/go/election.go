@@ -92,7 +92,7 @@ func (c *Client) Leaders(ctx context.Context, name string) iter.Seq2[*Leader, er
 			}
 			var oldest *pb.KeyValue
 			for _, kv := range queue.keys {
-				if (oldest == nil || kv.CreateRevision < oldest.CreateRevision) && !isNested(name, kv) {
+				if (oldest == nil || kv.CreateRevision < oldest.CreateRevision) && contends(name, kv) {
 					oldest = kv
 				}
 			}
@@ -132,7 +132,7 @@ func (c *Client) oldestContender(ctx context.Context, name string) (*pb.KeyValue
 			return nil, err
 		}
 		for _, kv := range read.keys(0) {
-			if !isNested(name, kv) {
+			if contends(name, kv) {
 				return kv, nil
 			}
 		}

@@ -135,7 +135,7 @@ describe.runIf(canRun)('on a cluster from `init`', () => {
   it('`lock` and `elect` follow a rotation, which `tenant show` makes visible', async () => {
     // `early` gets a second line before the revocation, and `late` is replaced after it.
     await run(`echo ${secretIn(added)} | tee early >late`);
-    // Each holder has a Redis and an etcd connection.
+    // `lock` has a Redis connection, and `elect` an etcd connection.
     const holders: Running[] = [];
     for (const verb of ['lock', 'elect']) {
       for (const file of ['early', 'late']) {
@@ -148,15 +148,15 @@ describe.runIf(canRun)('on a cluster from `init`', () => {
       one(printed, pattern),
     );
     const before = await run(show);
-    expect(before).toMatch(new RegExp(`secret ${old} +in use by 8 .*\nsecret ${id} +never used`));
+    expect(before).toMatch(new RegExp(`secret ${old} +in use by 4 .*\nsecret ${id} +never used`));
     expect(before).toMatch(new RegExp(`│ redis .*│ ${old} +│$`, 'm'));
     await run(`echo ${secretIn(printed)} >>early; : >late`);
     await run(one(printed, /needs secret \d+: (.*)/));
     const detail = `${ADMIN} curl -sS https://${at(5)}/api/tenant?name=pay`;
     const users = async () => JSON.parse(await run(detail)).secretUse[0].connections;
-    await expect.poll(users, { interval: 1000 }).toBe(4);
+    await expect.poll(users, { interval: 1000 }).toBe(2);
     await run(`echo ${secretIn(printed)} >late`);
-    await expect.poll(users, { interval: 1000 }).toBe(8);
+    await expect.poll(users, { interval: 1000 }).toBe(4);
     const clients = await run(`${ADMIN} lockstep clients`);
     expect(clients).toContain(`secret ${id}`);
     await run(`${ADMIN} lockstep clients close 127.0.0.1 --protocol redis`);

@@ -525,6 +525,7 @@ describe('a bridged lock', () => {
     const holder = await setNx(name);
     await etcdContender(name);
     await etcd.put('unbridged/bridge-1', 'data');
+    const joint = await redis.call('LOCK', 'HOLD', 'joint', 'me', 'PX', 600_000);
     const blobs = [];
     const stream = etcd.stream(MAINTENANCE.snapshot, ({ blob }) => blobs.push(blob));
     await once(stream.end({}), 'end');
@@ -535,6 +536,8 @@ describe('a bridged lock', () => {
     expect(live.filter((key) => !saved.includes(key))).toEqual([`${name}/bridge-${holder}`]);
     expect(live).toHaveLength(2);
     expect(saved).toContain('unbridged/bridge-1');
+    expect((await etcd.prefix('joint/')).kvs).toHaveLength(1);
+    expect(saved).not.toContain(`joint/bridge-${joint}`);
   });
 
   it('is added, listed and removed from the command line', async () => {

@@ -110,23 +110,22 @@ it.runIf(canRun)(
   },
 );
 
-it.runIf(canRun)('`lock` takes the locks of the default ports that are open', async () => {
+it.runIf(canRun)('`lock` takes one hold, whichever of the two ports is open', async () => {
   const { directory, node } = await openMachine();
   const held = async (): Promise<string[]> => {
     const { locks } = JSON.parse(await node([MAIN, 'locks', '--json', 'job']).line('}'));
     return locks.map(({ door }: { door: string }) => door).sort();
   };
-  for (const [flags, variables, expected] of [
-    [[], {}, ['etcd', 'redis']],
-    [[], { LOCKSTEP_ENDPOINTS: '127.0.0.1:2379' }, ['etcd', 'redis']],
-    [['--listen-redis', 'none'], {}, ['etcd']],
-    [['--listen-etcd', 'none'], {}, ['redis']],
+  for (const [flags, variables] of [
+    [[], {}],
+    [['--listen-redis', 'none'], { LOCKSTEP_ENDPOINTS: '127.0.0.1:2379' }],
+    [['--listen-etcd', 'none'], {}],
   ] as const) {
     const member = node([MAIN, 'serve', '--data-dir', join(directory, 'data'), ...flags]);
     await member.line(' is ready');
     const holder = node([MAIN, 'lock', 'job'], variables);
     await holder.line('holding');
-    expect(await held()).toEqual(expected);
+    expect(await held()).toEqual(['redis']);
     holder.child.kill('SIGINT');
     await once(holder.child, 'exit');
     await member.stop();

@@ -3,6 +3,7 @@ import * as fc from 'fast-check';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { rounds } from '../../../test/support/rounds.ts';
 import * as api from '../src/wire/api.ts';
+import { JOIN } from '../src/wire/join.ts';
 import type { Rpc } from '../src/wire/rpc.ts';
 import { b, EtcdFixture } from './etcd-fixture.ts';
 
@@ -15,7 +16,10 @@ beforeAll(async () => {
 afterAll(() => server.close());
 
 type AnyRpc = Rpc<unknown, unknown>;
-const rpcs = Object.values(api).flatMap((service) => Object.values(service)) as unknown as AnyRpc[];
+const rpcs = [
+  ...Object.values(api).flatMap((service) => Object.values(service)),
+  JOIN,
+] as unknown as AnyRpc[];
 
 /** Bytes that often are a message: fields 1 to 12 of every wire type, nested and cut short. */
 const message: fc.Arbitrary<Uint8Array> = fc.letrec<{ bytes: Uint8Array }>((tie) => ({

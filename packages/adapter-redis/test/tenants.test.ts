@@ -128,6 +128,8 @@ const NAMED = [
   'xtrim @ MAXLEN 0',
   'xread STREAMS @ @ 0 0',
   'lock|acquire @ me PX 1000',
+  'lock|hold @ me PX 1000',
+  'lock|turn @ 1',
   'lock|extend @ me PX 1000',
   'guard @ 1 set @ 1',
   'guard HIGH @ 1 guard @ 1 get @',

@@ -113,6 +113,8 @@ export interface RenewalResponse extends LeaseResponse {
 
 export interface Method<Request, Reply> {
   readonly path: string;
+  /** A server that lacks it has refused the call, and is not taken for some other server. */
+  readonly isOptional?: true;
   readonly encode: (request: Request) => Uint8Array;
   readonly decode: (bytes: Buffer) => Reply;
 }
@@ -160,6 +162,8 @@ export const RANGE = method<RangeRequest, RangeResponse>(
 export const TXN = method<TxnRequest, TxnResponse>('KV/Txn', wire.TxnRequest, wire.TxnResponse);
 /** A small transaction that is safe to repeat. It takes the pipeline, if the member offers one. */
 export const QUEUE_TXN: typeof TXN = { ...TXN };
+/** Puts a contender's key as part of a joint hold. Older members and etcd do not have it. */
+export const JOIN: typeof TXN = { ...TXN, path: '/lockstep.Client/Join', isOptional: true };
 export const PIPELINE = method<PipelineRequest, PipelineResponse>(
   '/lockstep.Client/Pipeline',
   wire.PipelineRequest,

@@ -37,3 +37,4 @@ export {
   UnknownOutcomeError,
   UnreachableError,
 } from './errors.ts';
+export { JOINT_OWNER } from './queue/claim.ts';

@@ -78,10 +78,14 @@ describe('a lock', () => {
     expect(await client.tryLock('mixed')).not.toBeNull();
   });
 
-  it('waits for any key under its prefix, whatever its name, lease and value', async () => {
+  it('waits for a mirror or a leased key under its prefix, whatever its name and value', async () => {
     const client = await member.connect();
     const keys = [b('any/bridge-7'), Buffer.from([...b('any/'), 0xff, 0xfe]), b('any/')];
-    for (const key of keys) await member.server.call(KV.put, { key, value: Buffer.from([0xc3]) });
+    const { ID } = await member.server.call(LEASE.grant, { TTL: 600 });
+    for (const key of keys) {
+      const lease = key === keys[0] ? 0n : ID;
+      await member.server.call(KV.put, { key, value: Buffer.from([0xc3]), lease });
+    }
     for (const key of keys) {
       await expect(client.lock('any', { wait: 20 })).rejects.toThrow(LockBusyError);
       await expect(client.semaphore('any', 9, { wait: 0 })).rejects.toThrow(LockBusyError);
@@ -93,6 +97,27 @@ describe('a lock', () => {
     await queued('any', 2);
     await member.delete('any/');
     (await waiting).assertHeld();
+  });
+
+  it('names a key without a lease under its prefix, which is no leader', async () => {
+    const client = await member.connect();
+    await client.withLock('stock', () => client.put('stock/books', '41'));
+    expect([await client.leader('stock'), await client.requestStepDown('stock')]).toEqual([
+      null,
+      null,
+    ]);
+    for (const take of [
+      () => client.lock('stock'),
+      () => client.lock('stock', { shared: true }),
+      () => client.tryLock('stock'),
+      () => client.semaphore('stock', 9),
+      () => client.withLocks(['free', 'stock'], () => undefined),
+    ]) {
+      await expect(take()).rejects.toThrow(
+        /"stock" would wait for ever for the key "stock\/books"/,
+      );
+    }
+    await queued('stock', 1);
   });
 
   it("lists a holder's key with its lease, and data without one", async () => {

@@ -7,7 +7,6 @@ export {
 } from './annotation.ts';
 export * from './binary.ts';
 export { bisect } from './bisect.ts';
-export { markOfEtcdHolder, WITH_ETCD_LOCK } from './both-locks.ts';
 export { setBounded } from './bounded-map.ts';
 export { asBuffer, BufferView } from './buffer-view.ts';
 export * from './bytes.ts';

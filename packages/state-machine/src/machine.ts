@@ -31,6 +31,8 @@ import type {
   UnservedClaim,
 } from './contract.ts';
 import { raiseFence, removeFence } from './fences/fence-writes.ts';
+import { JointWrites } from './joint/joint-writes.ts';
+import { JOINT_EXTENSION } from './joint/ties.ts';
 import { LeaseWrites } from './lease/lease-writes.ts';
 import { LOCK_WAITER } from './lock/lock-waiter.ts';
 import { dropStaleNote, setLockNote } from './lock/note-writes.ts';
@@ -53,6 +55,7 @@ export function createStateMachine(options: StateMachineOptions): StateMachine {
     extensions: [
       CHANGES_EXTENSION,
       PARTS_EXTENSION,
+      JOINT_EXTENSION,
       ...new Set(options.extensions.flatMap(withUsed)),
     ],
   });
@@ -81,6 +84,7 @@ class Machine extends StoreReader implements StateMachine {
       leases: (tx) => new LeaseWrites(tx),
       waiters: (tx) => new WaiterWrites(tx),
       bridge: (tx) => new BridgeWrites(tx),
+      joint: (tx) => new JointWrites(tx),
       raiseFence,
       removeFence,
       setLockNote,

@@ -14,8 +14,8 @@ beforeAll(async () => {
 });
 afterAll(() => cluster?.stop());
 
-async function waiters(name: string) {
-  const query = new URLSearchParams({ protocol: 'etcd', name });
+async function waiters(protocol: string, name: string) {
+  const query = new URLSearchParams({ protocol, name });
   const response = await fetch(`http://127.0.0.1:${ports.admin}/api/lock?${query}`);
   return ((await response.json()) as { waiters: number }).waiters;
 }
@@ -46,13 +46,13 @@ describe.runIf(process.platform === 'linux').each(LANGUAGES)('$language', (libra
     onTestFinished(() => void command.kill('SIGKILL'));
     let printed = '';
     command.stdout!.on('data', (chunk) => (printed += chunk));
-    await expect.poll(() => waiters(name)).toBe(1);
+    await expect.poll(() => waiters('redis', name)).toBe(1);
     expect(printed).toBe('');
     await before.endsWith('ok');
     await expect.poll(() => Number(printed)).toBeGreaterThan(first);
 
     const after = client[call]();
-    await expect.poll(() => waiters(name)).toBe(1);
+    await expect.poll(() => waiters('etcd', name)).toBe(1);
     expect((await after.seen()).tokens).toEqual([]);
     command.stdin!.end();
     expect(await once(command, 'exit')).toEqual([0, null]);

@@ -252,13 +252,38 @@ describe.each(LANGUAGES)('$language', ({ command, has }) => {
     await client.lock({ wait: 0 }).holds();
   });
 
-  it('waits for a reader, and for any other key under the name', async () => {
+  it("waits for a reader and for another protocol's holder, but not for a nested one", async () => {
     const client = await connect();
-    const reader = await (await member.connect()).lock(name, { ...LONG, shared: true });
+    const own = await member.connect();
+    const reader = await own.lock(name, { ...LONG, shared: true });
     await client.lock({ wait: 0 }).reaches({ outcome: 'LockBusyError' });
     await reader.release();
-    await member.put(`${name}/data/0`, '');
+    await member.put(`${name}/nested/bridge-6`, '');
+    await member.put(`${name}/bridge-7`, '');
     await client.lock({ wait: 0 }).reaches({ outcome: 'LockBusyError' });
+    await own.delete(`${name}/bridge-7`);
+    await client.lock({ wait: 0 }).holds();
+  });
+
+  it.each(['books', 'data/0'])('takes the key %s for no holder, and refuses', async (key) => {
+    const client = await connect();
+    await member.put(`${name}/${key}`, '41');
+    expect(await client.leader()).toBeNull();
+    await client.lock({ wait: 0 }).reaches({ outcome: 'RefusedError' });
+    await client.lock().reaches({ outcome: 'RefusedError' });
+    await client.lead().reaches({ outcome: 'RefusedError' });
+    await queued(1);
+  });
+
+  it('waits for a holder that keeps a key under the name only while it works', async () => {
+    const [client, own] = [await connect(), await member.connect()];
+    const holder = await own.lock(name, LONG);
+    await own.put(`${name}/progress`, '41');
+    const call = client.lock();
+    await queued(3);
+    await own.delete(`${name}/progress`);
+    await holder.release();
+    await call.holds();
   });
 
   it.each(['lock', 'lead'] as const)("%s releases, and passes on the work's error", async (how) => {

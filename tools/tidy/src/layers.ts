@@ -19,8 +19,8 @@ export const LAYERS: Readonly<Record<string, string>> = {
     'checkpoint log ' +
     'requests host.ts membership leader recovery snapshot backup loop replica.ts node testing',
   'packages/state-machine':
-    'contract contract.ts records store transaction lease waiters fences lock bridge changes ' +
-    'system tenancy checkpoint apply',
+    'contract contract.ts records store transaction lease waiters fences lock bridge joint ' +
+    'changes system tenancy checkpoint apply',
   'packages/tenants': 'state procedures local testing',
   'apps/console': 'logo.svg styles text client state widgets pages shell',
   'apps/lockstep':

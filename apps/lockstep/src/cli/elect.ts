@@ -4,17 +4,17 @@ import { DEFAULT_ETCD } from '../client/default-addresses.ts';
 import type { EtcdFlags } from '../client/etcd-client.ts';
 import { ETCD_TTL_MS } from '../client/etcd-ttl.ts';
 import type { ElectFlags } from '../commands/locks/elect.ts';
-import type { PortFlags } from '../commands/locks/hold/ports.ts';
+import type { TargetFlags } from '../commands/locks/hold/target.ts';
 import { type OutputFlags, outputOption, redisOption } from './shared-flags.ts';
 import { durationOf } from './values.ts';
 
 export const isEtcdTtl = (ms: number): boolean => ms >= ETCD_TTL_MS.min && ms <= ETCD_TTL_MS.max;
 
 export const BOTH_LOCKS =
-  'The name is taken both as an etcd lock, as by the client libraries, and as a Redis lock.\n' +
+  "One hold with one token is both the client libraries' etcd lock and a Redis lock.\n" +
   'To take only one of them, pass only --endpoints or only --redis.';
 
-export const sourcesOf = (command: Command): PortFlags['sources'] => ({
+export const sourcesOf = (command: Command): TargetFlags['sources'] => ({
   redis: command.getOptionValueSource('redis')!,
   endpoints: command.getOptionValueSource('endpoints')!,
 });

@@ -19,6 +19,8 @@ export interface LockOptions extends Login {
   readonly ttlMs: number;
   /** How long to wait for the lock; 0 for no limit. */
   readonly waitMs: number;
+  /** Asks for a joint hold, whose etcd key has this value. */
+  readonly jointValue?: string | undefined;
 }
 
 /** After this long without a reply, the next member is tried. */
@@ -26,7 +28,7 @@ const ANSWER_MS_MAX = 3000;
 const PROBE_INTERVAL_MS = 1000;
 export const RETRY_MS = 100;
 /** Waiting survives elections and restarts that take up to this long. */
-export const OUTAGE_MS_MAX = 30_000;
+const OUTAGE_MS_MAX = 30_000;
 const RENEWAL_INTERVAL_MS_MAX = 10_000;
 const SLOW_GRANTS_MAX = 10;
 
@@ -65,6 +67,10 @@ export class LockLease {
   /** The lock is certainly held until this time of `monotonicMs`. */
   get untilMs(): number {
     return this.#deadline.untilMs;
+  }
+
+  get isClosed(): boolean {
+    return this.#closed;
   }
 
   get failures(): string[] {
@@ -120,7 +126,12 @@ export class LockLease {
     const leftMs = Math.max(1, Math.ceil(endMs - monotonicMs()));
     const block = String(Number.isFinite(leftMs) ? leftMs : 0);
     const ttl = String(this.#options.ttlMs);
-    const words = ['LOCK', 'ACQUIRE', this.#name, this.#owner, 'PX', ttl, 'BLOCK', block];
+    const { jointValue } = this.#options;
+    const claim = [this.#name, this.#owner, 'PX', ttl, 'BLOCK', block];
+    const words =
+      jointValue === undefined
+        ? ['LOCK', 'ACQUIRE', ...claim]
+        : ['LOCK', 'HOLD', ...claim, 'META', jointValue];
     const answered = new AbortController();
     try {
       const token = await Promise.race([
@@ -148,6 +159,19 @@ export class LockLease {
     for (;;) {
       await sleep(PROBE_INTERVAL_MS, undefined, { signal });
       await probe.call(['LOCK', 'TOKEN', this.#name], ANSWER_MS_MAX);
+    }
+  }
+
+  /** The reply of LOCK TURN. It is empty if the member failed; the renewals then find another. */
+  async turn(): Promise<readonly string[]> {
+    const member = this.#members[this.#current]!;
+    const words = ['LOCK', 'TURN', this.#name, String(this.#token)];
+    try {
+      return (await member.call(words, ANSWER_MS_MAX)) as string[];
+    } catch (error) {
+      if (isFinal(error)) throw error;
+      this.#failures.set(member, describeFailure(member.address, error));
+      return [];
     }
   }
 
@@ -227,7 +251,7 @@ export class LockLease {
   }
 }
 
-export function isConnectError(error: unknown): boolean {
+function isConnectError(error: unknown): boolean {
   const { code } = error as NodeJS.ErrnoException;
   return typeof code === 'string' && code !== 'ECONNRESET' && code !== 'EPIPE';
 }

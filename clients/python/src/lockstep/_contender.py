@@ -18,7 +18,7 @@ from ._errors import ClientError, LockBusyError, RefusedError, UnreachableError
 from ._etcd import NEWEST_FIRST, TXN, Fields, Message, created_at, prefix_range
 from ._lease import Lease, Leases, Successor
 from ._native import Latch
-from ._queue import WIDER, blockers_of, is_nested
+from ._queue import WIDER, blocked_by_data, blockers_of, contends, is_data
 from ._session import SILENCE, Reply
 
 # A shorter hold needs no watch: its release shows whether it has lasted.
@@ -219,17 +219,20 @@ class Contender:
     def _older(self, reply: Message) -> list[bytes] | None:
         """The blockers in the first busy queue. None if other keys have filled a read's limit."""
         names = self._claim.names
+        # It is raised once no contender is ahead. Until then, a holder may yet delete the key.
+        refusal: RefusedError | None = None
         for name, result in zip(names, reply.responses[-len(names) :], strict=True):
-            older = [
-                kv
-                for kv in result.range.kvs
-                if kv.create_revision < (self.token or inf) and not is_nested(name, kv)
-            ]
+            before = [kv for kv in result.range.kvs if kv.create_revision < (self.token or inf)]
+            older = [kv for kv in before if contends(name, kv)]
+            if data := next(filter(is_data, before), None):
+                refusal = blocked_by_data(name, data)
             if result.range.more and len(older) < self._depth:
                 self._limit *= WIDER
                 return None
             if blockers := blockers_of(self._claim, older[: self._depth]):
                 return blockers
+        if refusal:
+            raise refusal
         return []
 
     def _note(self, found: list[Message]) -> None:

@@ -4,7 +4,7 @@ from typing import NamedTuple
 
 from ._connection import Connection
 from ._etcd import OLDEST_FIRST, RANGE, Message, prefix_range
-from ._queue import WIDER, is_nested
+from ._queue import WIDER, contends
 
 
 class Leader(NamedTuple):
@@ -17,7 +17,7 @@ class Leader(NamedTuple):
 
 
 def candidate_in(name: str, kv: Message) -> Leader | None:
-    if is_nested(name, kv):
+    if not contends(name, kv):
         return None
     return Leader(kv.value.decode(errors="replace"), kv.create_revision)
 

@@ -11,6 +11,8 @@ import {
   BRIDGE_QUEUE,
   createStateMachine,
   type Extension,
+  isTied,
+  JOINT_TIES,
   readVersionRow,
   type StateMachine,
   Table,
@@ -19,6 +21,7 @@ import {
 import { tenantsExtension } from '@lockstep/tenants';
 import { ETCD, type EtcdValue } from '../state/keyspace.ts';
 import { etcdPlace } from '../state/locks/bridge.ts';
+import { isMirrorName } from '../state/locks/recognize.ts';
 import { type CheckpointRow, checkpointRows, tableOf } from './checkpoint-rows.ts';
 import { stateBuckets } from './etcd-buckets.ts';
 import { revisionKey, revisionValue } from './revision-key.ts';
@@ -50,7 +53,7 @@ export async function writeBuckets(
 ): Promise<void> {
   const state = await readState(view, extension, pause);
   const keys = sink.bucket('key');
-  // Without their queue, the mirrors of bridged locks would hold those locks for ever.
+  // Without their queue, the mirrors of bridged locks and joint holds would hold for ever.
   const mirrors = new Set<string>();
   state.scan(BRIDGE_QUEUE, (_, { value }) => {
     for (const key of value.mirrors) if (etcdPlace.locate(key)?.isMirror) mirrors.add(key);
@@ -59,7 +62,7 @@ export async function writeBuckets(
   let newest: Revision = 0;
   for await (const rows of versionPages(view, state)) {
     for (const { key, revision, sub, record } of rows) {
-      if (mirrors.has(key)) continue;
+      if (mirrors.has(key) || (isTied(state, ETCD, key) && isMirrorName(key))) continue;
       keys.add(revisionKey(revision, sub, record === undefined), revisionValue(key, record));
       newest = revision;
     }
@@ -129,7 +132,7 @@ async function readState(
   const state = emptyState(extension);
   const keyspaces = [...extension.keyspaces, ...tenantsExtension.keyspaces];
   const tables = new Set(keyspaces.map(({ id }) => id).filter((id) => id !== ETCD.id));
-  tables.add(BRIDGE_QUEUE.id);
+  tables.add(BRIDGE_QUEUE.id).add(JOINT_TIES.id);
   const wanted = (row: CheckpointRow): boolean => {
     const table = tableOf(row);
     if (table !== Table.Keyspaces) return SYSTEM_TABLES.includes(table) || tables.has(table);

@@ -11,6 +11,7 @@ export const ProcedureId = {
   LeaseRevoke: ProcedureFamily.Etcd + 6,
   ForcedRelease: ProcedureFamily.Etcd + 7,
   KeepClusterId: ProcedureFamily.Etcd + 8,
+  Join: ProcedureFamily.Etcd + 9,
   AuthEnable: ProcedureFamily.Etcd + 32,
   AuthDisable: ProcedureFamily.Etcd + 33,
   TokenIssue: ProcedureFamily.Etcd + 34,

@@ -20,6 +20,7 @@ import { userProcedures } from './auth-users.ts';
 import { autoCompactProcedure, compactProcedure } from './compact.ts';
 import { deleteRangeProcedure } from './delete-range.ts';
 import { forcedRelease } from './forced-release.ts';
+import { joinProcedure } from './join.ts';
 import { leaseGrantProcedure, leaseRevokeProcedure } from './lease.ts';
 import { keepClusterIdProcedure, sharePasswordsProcedure } from './move.ts';
 import { putProcedure } from './put.ts';
@@ -37,6 +38,7 @@ const etcdProcedures: readonly AnyProcedure[] = [
   heedingAlarms(putProcedure, () => true),
   heedingAlarms(deleteRangeProcedure, () => false),
   heedingAlarms(txnProcedure, putsSomething),
+  heedingAlarms(joinProcedure, () => true),
   heedingAlarms(compactProcedure, () => false),
   heedingAlarms(autoCompactProcedure, () => false),
   heedingAlarms(leaseGrantProcedure, () => true),

@@ -13,6 +13,7 @@ import {
   type UnaryHandler,
 } from '../wire/call.ts';
 import { type EtcdErrorName, StatusCode } from '../wire/errors.ts';
+import { JOIN } from '../wire/join.ts';
 import type { Route } from '../wire/route.ts';
 import { holdStream } from './held-stream.ts';
 import { noteRefusedWrites } from './refused-writes.ts';
@@ -41,6 +42,7 @@ export const NEEDS: ReadonlyMap<string, Needs> = new Map<string, Needs>([
   [api.KV.put.path, 'keys'],
   [api.KV.deleteRange.path, 'keys'],
   [api.KV.txn.path, 'keys'],
+  [JOIN.path, 'keys'],
   [api.WATCH.watch.path, 'keys'],
   [api.LEASE.grant.path, 'user'],
   [api.LEASE.revoke.path, 'keys'],

@@ -1,10 +1,11 @@
 import { NOT_TIMED, type RequestMeter } from '@lockstep/replica';
 import * as api from '../wire/api.ts';
 import type { Done } from '../wire/call.ts';
+import { JOIN } from '../wire/join.ts';
 import type { Route } from '../wire/route.ts';
 
 /** These wait for another client's release, so their duration is not the member's latency. */
-const WAITING: readonly string[] = [api.LOCK.lock.path, api.ELECTION.campaign.path];
+const WAITING: readonly string[] = [api.LOCK.lock.path, api.ELECTION.campaign.path, JOIN.path];
 
 /** Counts and times a route. A stream counts as one request, and is not timed. */
 export function metered(route: Route, meter: RequestMeter | undefined): Route {

@@ -3,6 +3,7 @@ import type { EtcdServer } from '../local/server.ts';
 import * as api from '../wire/api.ts';
 import type { ServerStreamHandler, StreamHandler, UnaryHandler } from '../wire/call.ts';
 import { StatusCode } from '../wire/errors.ts';
+import { JOIN } from '../wire/join.ts';
 import type { Route } from '../wire/route.ts';
 import type { Rpc } from '../wire/rpc.ts';
 import { answerAlarm } from './alarm.ts';
@@ -13,6 +14,7 @@ import { ElectionService } from './election.ts';
 import { guarded } from './guard.ts';
 import { answerHash, answerHashKv } from './hash.ts';
 import { HealthService } from './health.ts';
+import { join } from './join.ts';
 import { KvService } from './kv.ts';
 import { LeaseService } from './lease.ts';
 import { LockService } from './lock.ts';
@@ -82,7 +84,9 @@ export function routes(server: EtcdServer): Route[] {
   for (const rpc of Object.values(api.REFLECTION)) {
     all.push(bidi(rpc, (call) => reflection.inform(call), always));
   }
-  return all.map((route) =>
+  // Reflection lists only etcd's services.
+  const own = unary(JOIN, (request, call, done) => join(server, request, call, done));
+  return [...all, own].map((route) =>
     metered(onceJoined(server, guarded(server, audited(server, route))), server.settings.meter),
   );
 }

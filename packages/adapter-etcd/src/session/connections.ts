@@ -3,6 +3,7 @@ import {
   certificateNameOf,
   httpBytesOf,
   isAdministratorSocket,
+  mayLockIn,
   mayReadProtocol,
 } from '@lockstep/listener';
 import { unmappedIp } from '@lockstep/model';
@@ -24,6 +25,7 @@ export function register(server: EtcdServer, socket: Socket): ClientConnection {
   });
   connection.certificateName = certificateName;
   connection.isAdministrator = isAdministratorSocket(socket);
+  connection.mayLockIn = (protocol) => mayLockIn(socket, protocol);
   connection.mayReadProtocol = (protocol) => mayReadProtocol(socket, protocol);
   if (connection.isAdministrator) server.identity.gate.exempt(connection.client);
   connections.set(socket, connection);

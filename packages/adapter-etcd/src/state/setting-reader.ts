@@ -1,7 +1,9 @@
+import { SINCE } from '@lockstep/model';
 import type { SettingReader } from '@lockstep/state-machine';
 import { lockPlaceAt } from '@lockstep/state-machine';
 import { ETCD, type EtcdValue, valueBytes } from './keyspace.ts';
 import { MIRROR } from './locks/bridge-claims.ts';
+import { isMirrorName } from './locks/recognize.ts';
 
 export const settingReader: SettingReader = {
   read(get, key, state) {
@@ -10,7 +12,9 @@ export const settingReader: SettingReader = {
     const { value, lease, createRevision, modRevision } = record;
     const slash = key.lastIndexOf('/');
     const isMirror =
-      key.startsWith(MIRROR, slash + 1) && !!lockPlaceAt(state, ETCD, key.slice(0, slash));
+      key.startsWith(MIRROR, slash + 1) &&
+      (!!lockPlaceAt(state, ETCD, key.slice(0, slash)) ||
+        (state.featureLevel >= SINCE.jointHolds && isMirrorName(key)));
     return {
       value: valueBytes(value as EtcdValue),
       form: '',

@@ -44,6 +44,7 @@ export class ClientConnection {
   isAdministrator = false;
   /** Whether a snapshot may give its client this protocol's data. */
   mayReadProtocol: ((protocol: string) => boolean) | undefined;
+  mayLockIn: ((protocol: string) => boolean) | undefined;
   /** Why the access rules refuse its calls. Health checks and metrics are still answered. */
   refusal: string | undefined;
   /** The memory of its calls and watchers, which they keep current. */

@@ -1,4 +1,4 @@
-// The one RPC that etcd does not have. docs/internals/client.md describes its messages.
+// An RPC that etcd does not have. docs/internals/client.md describes its messages.
 import { BinaryReader, BinaryWriter, WireType } from '@bufbuild/protobuf/wire';
 import { bidi, type MessageCodec } from './rpc.ts';
 

@@ -141,6 +141,7 @@ function withAllFields(spec: SessionCommand): SessionCommand {
     wraps: spec.wraps,
     local: spec.local,
     prefetch: spec.prefetch,
+    refusal: spec.refusal,
     completed: spec.completed,
     served: spec.served,
     seesSubscribers: spec.seesSubscribers,

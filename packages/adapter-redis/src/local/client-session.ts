@@ -5,7 +5,7 @@ import type { Tenant, TenantGate } from '@lockstep/tenants';
 import type { ClientIdentity, CommandSpec, Denial } from '../state/command.ts';
 import type { RedlockDetector } from '../state/redlock.ts';
 import type { WatchedKey } from '../state/watched-key.ts';
-import type { PushReply, Reply, StatusReply } from '../wire/reply.ts';
+import type { ErrorReply, PushReply, Reply, StatusReply } from '../wire/reply.ts';
 import type { Protocol } from '../wire/reply-writer.ts';
 import type { PortMode } from '../wire/wire.ts';
 import type { ClientPause } from './client-pause.ts';
@@ -30,6 +30,11 @@ export interface SessionCommand extends CommandSpec {
     argv: readonly ByteString[],
     done: (local: LocalCommand) => void,
   ) => void;
+  /** A check of the connection. The command must be `noscript` and `no_multi`. */
+  readonly refusal?: (
+    session: ClientSession,
+    argv: readonly ByteString[],
+  ) => ErrorReply | undefined;
   /** Post-processes the reply of `run` on the state that it ran on. Not called in scripts. */
   readonly completed?: Completion;
   /** Builds a blocked command's reply from its waiter's result, on the origin member. */
@@ -103,6 +108,8 @@ export interface ClientSession extends Subscriber {
   readonly authenticated: boolean;
   /** Whether the client administers without a password; see `isTrustedSocket`. */
   readonly trusted?: boolean | undefined;
+  /** False if that protocol needs a login of its own. */
+  mayLockIn(protocol: string): boolean;
   replyMode: 'on' | 'off' | 'skip-next';
   readonly multi: MultiState;
   readonly closed: boolean;

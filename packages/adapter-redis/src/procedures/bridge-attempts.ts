@@ -16,7 +16,7 @@ export function ownerWords(name: string, argv: readonly ByteString[]): ByteStrin
   }
   if (name === 'set' || name === 'setnx' || name === 'msetnx') return argv.slice(2, 3);
   if (name === 'hsetnx') return argv.slice(2, 4);
-  return name === 'lock|acquire' ? argv.slice(3, 4) : undefined;
+  return name === 'lock|acquire' || name === 'lock|hold' ? argv.slice(3, 4) : undefined;
 }
 
 export const isNumber = (word: ByteString): boolean => /^[\d.-]+$/.test(word);

@@ -114,6 +114,8 @@ function refusal(
   }
   const notAdministrator = administrationRefusal(session, spec, request);
   if (notAdministrator !== undefined) return notAdministrator;
+  const refused = spec.refusal?.(session, request.argv());
+  if (refused !== undefined) return refused;
   if (session.protocol === 2 && session.subscribed && !RUNS_SUBSCRIBED.has(spec.name)) {
     return error(
       `ERR Can't execute '${spec.name}': only (P|S)SUBSCRIBE / (P|S)UNSUBSCRIBE / PING / QUIT / ` +

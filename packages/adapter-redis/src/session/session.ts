@@ -264,6 +264,10 @@ export class Session implements ClientSession, Consumer {
     return this.#wire.isTrusted?.();
   }
 
+  mayLockIn(protocol: string): boolean {
+    return this.#wire.mayLockIn?.(protocol) === true;
+  }
+
   get origin(): string {
     return this.#wire.origin?.() ?? this.address;
   }

@@ -8,6 +8,8 @@ export interface Wire {
   readonly localAddress: string;
   /** See `isTrustedSocket`. It changes when a protocol gets a login. */
   isTrusted?(): boolean;
+  /** See the listener's function of this name. */
+  mayLockIn?(protocol: string): boolean;
   /** The common name in the client's verified certificate. */
   readonly certificateName?: string | undefined;
   /** See `isAdministratorSocket`. */

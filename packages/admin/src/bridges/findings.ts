@@ -6,6 +6,7 @@ import type { LockMonitor } from '../locks/lock-monitor.ts';
 import { OneAtATime } from '../one-at-a-time.ts';
 import { inSlices } from '../replica-calls.ts';
 import type { ApiCall, ApiRoute } from '../route.ts';
+import { blockedQueues } from '../waits/blocked-queues.ts';
 import {
   crossingAlarm,
   isLiteral,
@@ -40,8 +41,9 @@ export function bridgeFindingsRoute(
   function* search(): Sliced<BridgeFindings> {
     const stored = yield* storedFindings(locks, kinds, monitor);
     const { findings, hints, isComplete } = yield* surveyLocks(locks, kinds, FINDINGS_MAX + 1);
+    const blocked = yield* blockedQueues(locks, FINDINGS_MAX + 1);
     return {
-      ...limited([...refusals(), ...stored, ...findings], isComplete),
+      ...limited([...refusals(), ...stored, ...findings, ...blocked], isComplete),
       ...(hints.length > 0 && { hints: hints.slice(0, FINDINGS_MAX) }),
     };
   }

@@ -2,7 +2,6 @@
 // keeps a bounded number of names.
 
 import type { ByteString, Sliced } from '@lockstep/model';
-import { WITH_ETCD_LOCK } from '@lockstep/model';
 import { type Binding, BRIDGE_BINDINGS, bridgedLock, queuedNames } from '@lockstep/state-machine';
 import type { Alarm } from '../api.ts';
 import { BRIDGE } from '../locks/bridge-inspector.ts';
@@ -91,7 +90,7 @@ export function* surveyLocks(
     .sort((a, b) => a.held - b.held)
     .map(({ source }) => source);
   const isHeld = ({ source, key }: Held): boolean =>
-    source.lock(key, replica.state.time, false)?.holder.endsWith(WITH_ETCD_LOCK) === false;
+    (source.lock(key, replica.state.time, false)?.token ?? 0) !== 0;
   const kindsByName = new Map([...kinds.values()].map((kind) => [kind.name, kind]));
   const names = new Map<ByteString, Held>();
   const misses = new Map<string, Alarm>();

@@ -1,4 +1,4 @@
-import { type ByteString, fromByteString, markOfEtcdHolder, WITH_ETCD_LOCK } from '@lockstep/model';
+import type { ByteString } from '@lockstep/model';
 import { caughtUp } from '@lockstep/replica';
 import type { Lock, UnlockReply } from '../api.ts';
 import { wholeNumber } from '../replica-calls.ts';
@@ -32,11 +32,10 @@ export async function unlock(monitor: LockMonitor, call: ApiCall): Promise<Unloc
   await monitor.loaded();
   const { tenant } = call;
   const name = await wholeName(monitor, call, given);
-  const visible = monitor.sources
+  const asked = sources
     .map((source) => ({ source, key: monitor.tenants.keyFor(tenant, source, name) }))
     .filter(({ source, key }) => monitor.tenants.shows(tenant, source, key));
-  const asked = visible.filter(({ source }) => sources.includes(source));
-  const { source, key, lock } = findHeld(asked, name, token, clusterMs);
+  const { source, key, lock } = findHeld(asked, name, clusterMs);
   if (tenant !== undefined) {
     if (!monitor.tenants.shows(tenant, source, key, 'write'))
       throw mayNotChange(tenant, 'this lock');
@@ -54,9 +53,6 @@ export async function unlock(monitor: LockMonitor, call: ApiCall): Promise<Unloc
     throw conflict(`lock '${name}' is held with token ${shown}, not ${token}`);
   }
   const tokens = token === undefined ? [...held] : [token];
-  const pair = pairIn(visible, clusterMs);
-  const isHalf = pair.some((one) => one.protocol === source.protocol && tokens.includes(one.token));
-  const half = isHalf ? pair.find((one) => one.protocol !== source.protocol) : undefined;
   const audit = (action: string): void => {
     const subject = `${source.protocol} ${name} (token ${tokens.join(', ')})`;
     call.audit({ action, subject, reason: reason || undefined });
@@ -84,30 +80,9 @@ export async function unlock(monitor: LockMonitor, call: ApiCall): Promise<Unloc
   if (outcome.result === 0)
     throw conflict(`lock '${name}' is no longer held with token ${tokens[0]}`);
   audit('release lock');
-  if (half !== undefined) {
-    // A holder that is alive may have released it by now.
-    await unlock(monitor, { ...call, body: { name, reason, ...half } }).catch((error) => {
-      if (!(error instanceof ApiError && [404, 409].includes(error.status))) throw error;
-    });
-  }
   const other = token === lock.token ? undefined : holders.find((one) => one.token === token);
   const released = other === undefined ? lock : { ...lock, holder: other.owner, token: token! };
   return { released, revision: outcome.revision };
-}
-
-/** The two locks of one `lockstep lock`, or none. A dead holder would leave the other one held. */
-function pairIn(
-  places: readonly Place[],
-  clusterMs: number,
-): { protocol: string; token: number }[] {
-  const [redis, etcd] = ['redis', 'etcd'].map((protocol) => {
-    const place = places.find(({ source }) => source.protocol === protocol);
-    const [holder] = place?.source.inspector.holders(place.key, clusterMs) ?? [];
-    return holder && { ...holder, protocol };
-  });
-  if (redis === undefined || etcd === undefined) return [];
-  if (!redis.owner.endsWith(markOfEtcdHolder(fromByteString(etcd.identifier ?? '')))) return [];
-  return [redis, etcd].map(({ protocol, token }) => ({ protocol, token: token! }));
 }
 
 function parseRequest(monitor: LockMonitor, body: ApiCall['body']) {
@@ -130,7 +105,6 @@ function parseRequest(monitor: LockMonitor, body: ApiCall['body']) {
 function findHeld(
   candidates: readonly Place[],
   name: string,
-  token: number | undefined,
   clusterMs: number,
 ): Place & { lock: Lock } {
   const find = (withPlainKeys: boolean) =>
@@ -141,13 +115,7 @@ function findHeld(
         : { source, key, lock };
     });
   const locks = find(false);
-  const held = locks.length > 0 ? locks : find(true);
-  // `lockstep lock` holds a name twice, and stops when it loses the etcd lock.
-  const isPair = held.some(({ lock }) => lock.holder.endsWith(WITH_ETCD_LOCK));
-  const meant = held.filter(({ lock }) =>
-    token === undefined ? !lock.holder.endsWith(WITH_ETCD_LOCK) : lock.token === token,
-  );
-  const [first, ...others] = isPair && meant.length > 0 ? meant : held;
+  const [first, ...others] = locks.length > 0 ? locks : find(true);
   if (first === undefined) {
     throw new ApiError(404, `lock '${name}' is not held`, '`lockstep locks` lists the held locks');
   }

@@ -173,7 +173,8 @@ export class Connection {
         }
         const { failure } = outcome;
         if (!hadNoEffect(failure)) options.onUnanswered?.();
-        const isFinal = !isTransient(failure) && !this.canLogInAgain(failure);
+        const isLacking = method.isOptional && failure.code === status.UNIMPLEMENTED;
+        const isFinal = isLacking || (!isTransient(failure) && !this.canLogInAgain(failure));
         if (!isFinal && !signal?.aborted) this.failed(session, failure);
         if (needsLogin(failure)) this.isConnected = false;
         if (once && !hadNoEffect(failure) && !needsLogin(failure)) {

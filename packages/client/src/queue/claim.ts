@@ -23,7 +23,15 @@ export interface Claim {
   readonly ttlMs: number;
   readonly marginMs: number | undefined;
   readonly waitMs: number;
+  /** See `JOINT_OWNER`. */
+  readonly jointOwner: string | undefined;
 }
+
+/**
+ * An option for the `lockstep` command only. The member then grants the name's Redis lock to this
+ * owner too, as part of the same hold.
+ */
+export const JOINT_OWNER: unique symbol = Symbol('owner of the Redis lock');
 
 const HOLD_OPTIONS = ['ttl', 'margin', 'wait', 'signal'];
 /** Each name takes three of the 128 operations that a transaction may have by default. */
@@ -33,25 +41,35 @@ const SHARED = 'lockstep/shared ';
 const PERMITS = /^semaphore\/(\d+) /;
 const TTL_MS_MAX = TIMER_MS_MAX - (TIMER_MS_MAX % 1000);
 
-/** A read that found only the keys of nested locks is repeated with this many times its limit. */
+/** A read that found only data or nested locks is repeated with this many times its limit. */
 export const WIDER = 32;
 const SLASH = 47;
+const MIRROR = /\/bridge-\d+$/;
 const LEASE_IN_KEY = /\/([\da-f]{1,16})(?:-\d{1,9})?$/;
 
 export const queueOf = (name: string): Required<KeyRange> =>
   prefixRange(`${checkName('name', name)}/`);
 
-/**
- * Every key of a queue is a contender, whatever its name, lease or value, except the key of a
- * nested lock. That is further down, and named after its lease.
- */
-export function contendersIn(queue: KeyRange, kvs: readonly KeyValue[]): KeyValue[] {
-  return kvs.filter((kv) => {
-    if (kv.lease === 0n || !kv.key.includes(SLASH, queue.key.length)) return true;
-    const hex = LEASE_IN_KEY.exec(idOf(kv))?.[1];
-    return hex === undefined || BigInt(`0x${hex}`) !== kv.lease;
-  });
+/** A key without a lease never leaves the queue, unless it stands for another protocol's holder. */
+export const isData = (kv: KeyValue): boolean => kv.lease === 0n && !MIRROR.test(idOf(kv));
+
+/** The key of a nested lock is further down. It is named after its lease, or is a mirror. */
+function isNested(queue: KeyRange, kv: KeyValue): boolean {
+  if (!kv.key.includes(SLASH, queue.key.length)) return false;
+  if (kv.lease === 0n) return !isData(kv);
+  const hex = LEASE_IN_KEY.exec(idOf(kv))?.[1];
+  return hex !== undefined && BigInt(`0x${hex}`) === kv.lease;
 }
+
+export const contendersIn = (queue: KeyRange, kvs: readonly KeyValue[]): KeyValue[] =>
+  kvs.filter((kv) => !isData(kv) && !isNested(queue, kv));
+
+/** Other etcd clients wait for such a key, and it may be a holder's that has lost its lease. */
+export const blockedByData = (name: string, { key }: KeyValue): RefusedError =>
+  new RefusedError(
+    `The lock ${JSON.stringify(name)} would wait for ever for the key ` +
+      `${JSON.stringify(key.toString())}, which has no lease. Move that key, or use another name.`,
+  );
 
 export const isExclusive = ({ shared, permits }: Claim): boolean =>
   !shared && permits === undefined;
@@ -90,6 +108,7 @@ function claimOf(
     ttlMs: checkMs('ttl', ttl, 1000, TTL_MS_MAX),
     marginMs: margin === undefined ? undefined : checkMs('margin', margin, 1, ttl - 500),
     waitMs: checkMs('wait', wait, 0, Infinity),
+    jointOwner: (options as { [JOINT_OWNER]?: string })[JOINT_OWNER],
   };
 }
 

@@ -11,6 +11,7 @@ import { LockBusyError, UnreachableError } from '../errors.ts';
 import {
   createdAt,
   idOf,
+  JOIN,
   type KeyRange,
   type KeyValue,
   LEASE_NOT_FOUND,
@@ -21,10 +22,12 @@ import {
   type WatchEvent,
 } from '../etcd.ts';
 import {
+  blockedByData,
   blockersOf,
   type Claim,
   contendersIn,
   depthOf,
+  isData,
   isExclusive,
   queueOf,
   WIDER,
@@ -41,6 +44,8 @@ interface Position {
   /** For each name, the nearest older contenders. */
   readonly ahead: readonly (readonly KeyValue[])[];
   readonly revision: number;
+  /** Thrown once no contender is ahead. Until then, a holder may yet delete the key. */
+  readonly refusal: Error | undefined;
 }
 
 /** One attempt to reach the head of the queues. */
@@ -83,10 +88,11 @@ export class Contender {
           position = undefined;
         } else if (busy === undefined) position = await this.#look(place);
         else if (busy >= 0) {
-          await this.#change(place, busy, blockers![busy]!, position!.revision);
+          await this.#change(place, busy, blockers![busy]!, position!);
           place.lease.prepare();
           position = undefined;
         } else {
+          if (position?.refusal) throw position.refusal;
           place.isFirst = isExclusive(claim);
           // The time is fixed, so that slow renewals cannot put the hold off for ever.
           dueAt ??= clock.now();
@@ -120,6 +126,12 @@ export class Contender {
       else await place.lease.grant({ signal, since });
       const { revision } = connection;
       const options = { signal, since, onUnanswered: place.joinWasUnanswered };
+      const adopt = (own: KeyValue): undefined => {
+        place.joined(own.createRevision);
+        // A restore has brought back the key of an earlier hold, whose token must not repeat.
+        if (own.createRevision <= revision) place.removed = names[0];
+      };
+      if (this.#claim.jointOwner !== undefined) return adopt(await this.#joinJointly(place));
       // A caller that will not wait stays out of the queue, where it would make others look busy.
       for (let onlyIfFree = waitMs === 0 && isExclusive(this.#claim); ; onlyIfFree = false) {
         const reply = await connection.call(place.method, this.#entry(place, onlyIfFree), options);
@@ -130,12 +142,7 @@ export class Contender {
         const found = reply.responses.map(({ range }) => range!.kvs);
         // When the transaction is repeated, it finds the keys of its first attempt.
         const [own] = found.slice(0, names.length).flat();
-        if (own !== undefined) {
-          place.joined(own.createRevision);
-          // A restore has brought back the key of an earlier hold, whose token must not repeat.
-          if (own.createRevision <= revision) place.removed = names[0];
-          return undefined;
-        }
+        if (own !== undefined) return adopt(own);
         const busy = names.find(
           (_, at) => contendersIn(this.#queues[at]!, found[names.length + at]!).length > 0,
         );
@@ -144,6 +151,23 @@ export class Contender {
     } finally {
       joins.leave();
     }
+  }
+
+  /** The member puts the key when it grants the Redis lock. It answers at least once a second. */
+  async #joinJointly(place: Place): Promise<KeyValue> {
+    const { names, jointOwner, waitMs } = this.#claim;
+    const success = [
+      { put: { key: place.keys[0]!, value: place.value, lease: place.lease.id } },
+      { put: { key: Buffer.from(names[0]!), value: Buffer.from(jointOwner!) } },
+    ];
+    const options = { signal: this.#signal, onUnanswered: place.joinWasUnanswered };
+    do {
+      const { responses } = await this.#context.connection.call(JOIN, { success }, options);
+      const [own] = responses[0]!.range!.kvs;
+      if (own !== undefined) return own;
+      place.joinWasUnanswered();
+    } while (clock.now() < this.#giveUpAt);
+    throw new LockBusyError(names[0]!, waitMs);
   }
 
   #entry({ keys, value, lease }: Place, onlyIfFree: boolean): TxnRequest {
@@ -180,26 +204,33 @@ export class Contender {
   #positionIn({ header, responses }: TxnResponse, token: number): Position | undefined {
     const depth = depthOf(this.#claim);
     const ahead: KeyValue[][] = [];
+    let refusal: Error | undefined;
     for (const queue of this.#queues) {
       const { kvs, more } = responses.at(ahead.length - this.#queues.length)!.range!;
-      const older = contendersIn(
-        queue,
-        kvs.filter((kv) => kv.createRevision < token),
-      );
+      const before = kvs.filter((kv) => kv.createRevision < token);
+      const older = contendersIn(queue, before);
+      const data = before.find(isData);
+      if (data) refusal ??= blockedByData(this.#claim.names[ahead.length]!, data);
       if (more && older.length < depth) {
         this.#limit *= WIDER;
         return undefined;
       }
       ahead.push(older.slice(0, depth));
     }
-    return { ahead, revision: header.revision };
+    return { ahead, revision: header.revision, refusal };
   }
 
   /**
    * Waits until the queue should be read again. A grant requires the deletion of a nearest older
    * key, so a release wakes only a lock's next waiter, or at most `permits` semaphore waiters.
    */
-  #change(place: Place, at: number, blockers: readonly KeyValue[], after: number): Promise<void> {
+  #change(
+    place: Place,
+    at: number,
+    blockers: readonly KeyValue[],
+    position: Position,
+  ): Promise<void> {
+    const { revision: after, refusal } = position;
     const { connection, places, watches } = this.#context;
     const claim = this.#claim;
     place.watchAfter(WATCH_AFTER_MS, true);
@@ -212,7 +243,7 @@ export class Contender {
         // A bridge can replace a key by another one with the same create revision.
         if (ours?.keys.some((key) => key.equals(kv.key))) {
           cleanups.push(ours.follow(wake));
-          if (isExclusive(claim) && claim.names.length === 1) ours.heir = place;
+          if (isExclusive(claim) && claim.names.length === 1 && !refusal) ours.heir = place;
         } else others.push(kv);
       }
       if (others.length === 0) return cleanups;

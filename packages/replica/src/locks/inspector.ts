@@ -49,6 +49,8 @@ export interface LockSummary {
   readonly closed?: boolean;
   /** A record that is no contender, and that the waiters' recipe waits for all the same. */
   readonly blockedBy?: ByteString | undefined;
+  /** `blockedBy` belongs to no other lock either, so it may stay for ever. */
+  readonly isBlockedByData?: boolean | undefined;
   /** A waiter needs only one of the holders to leave. */
   readonly isSemaphore?: boolean;
 }

@@ -1,4 +1,4 @@
-import type { ByteString, ClusterTimeMs, Sliced, Token } from '@lockstep/model';
+import type { ByteString, ClusterTimeMs, LeaseHandle, Sliced, Token } from '@lockstep/model';
 import type { StateReader } from './reading.ts';
 import type { AnyKeyspace, LiveRecord } from './record.ts';
 import type { Transaction } from './writing.ts';
@@ -88,6 +88,7 @@ export interface RefusedClaims extends UnservedClaim {
 /** Each contender has a record there, whose token is its ticket. Clients wait for older ones. */
 export interface QueuePlace extends Place {
   readonly form: 'queue';
+  readonly joint?: JointQueue;
   /**
    * Undefined for a key that is neither a contender nor a mirror. In an ordered keyspace, a key
    * begins with its location.
@@ -123,6 +124,7 @@ export interface Mirrored {
 /** The location is one key, and the client that owns its record holds the lock. */
 export interface KeyPlace extends Place {
   readonly form: 'key';
+  readonly joint?: JointKey;
   /**
    * Creates the record, which must not look like any client's own. A mirror of a turn that is
    * reserved for another claimant has that turn's `deadline`.
@@ -199,4 +201,50 @@ export interface BridgeRequests {
   reject(claim: UnservedClaim): never;
   /** As `reject` under the strict rules. Before, it only notes the claim for `doctor`. */
   rejectIfStrict(claim: UnservedClaim): void;
+}
+
+/**
+ * A joint hold has one name at a key place and at a queue place; see docs/internals/locks.md. This
+ * is the record that its grant adds to the queue.
+ */
+export interface JointClaim {
+  /** Empty if the request came to the key place. The queue place then chooses a key. */
+  readonly key: ByteString;
+  readonly value: ByteString;
+  readonly lease: LeaseHandle;
+}
+
+/** A key place's part in joint holds. Its keyspace defines `lock`. */
+export interface JointKey {
+  /** As in `TenantRights.database`. Clients without a database of their own use 0. */
+  readonly database: number;
+  /** True for a record that is no lock, and that does not end by itself. */
+  isData(reader: StateReader, key: ByteString, record: LiveRecord): boolean;
+  /** The `meta` of the lock note, for a hold with this value. */
+  metaOf(value: ByteString): Uint8Array;
+  queueMax(reader: StateReader): number;
+}
+
+/** The queue place's part in joint holds. At most one kind of place has it. */
+export interface JointQueue {
+  /** Returns the record's key. */
+  enqueue(tx: Transaction, location: ByteString, claim: JointClaim): ByteString;
+  /** The name of a bridged lock whose clients would wait for a record at this location. */
+  bridgedAbove(reader: StateReader, location: ByteString): ByteString | undefined;
+  /** An older record that this one must wait for. A contender comes before any other kind. */
+  blockerOf(reader: StateReader, location: ByteString, record: LiveRecord): Blocker | undefined;
+}
+
+export interface Blocker {
+  readonly key: ByteString;
+  /** `data` never leaves by itself. `leased` is named like no contender, and may be data too. */
+  readonly kind: 'contender' | 'leased' | 'data';
+}
+
+/** What the lock table asks for a request with a `JointClaim`. */
+export interface JointRequests {
+  /** False if a waiter can no longer get the hold. Its client learns why when it asks again. */
+  isPossible(keyspace: AnyKeyspace, name: ByteString, claim: JointClaim): boolean;
+  /** Adds the record to the queue. The lock's own record must be put next. */
+  enqueue(keyspace: AnyKeyspace, name: ByteString, claim: JointClaim): void;
 }

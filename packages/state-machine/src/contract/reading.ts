@@ -13,7 +13,7 @@ import type {
 } from '@lockstep/model';
 import type { Lease, LockNote, Waiter } from './coordination.ts';
 import type { ClusterOption } from './extension.ts';
-import type { BridgeHead, RefusedClaims, UnservedClaim } from './place.ts';
+import type { BridgeHead, PlaceKind, RefusedClaims, UnservedClaim } from './place.ts';
 import type {
   AnyKeyspace,
   Keyspace,
@@ -127,6 +127,8 @@ export interface StateReader {
   lockNote(keyspace: AnyKeyspace, key: ByteString): LockNote | undefined;
   /** Undefined unless the key is a place of a bridged lock. */
   bridgeHead(keyspace: AnyKeyspace, key: ByteString): BridgeHead | undefined;
+  /** Those of all extensions. */
+  readonly placeKinds: readonly PlaceKind[];
   /** The number of records with a lock note, and of claimants in lock queues. */
   lockCounts(keyspace: AnyKeyspace): { readonly notes: number; readonly waiters: number };
   /** Bytes counted against the quota: records, history, queues, notes and fences. A transaction's

@@ -15,7 +15,7 @@ import type {
 } from '@lockstep/model';
 import type { Lease, LockNote, Waiter } from './coordination.ts';
 import type { ClusterOption } from './extension.ts';
-import type { BridgeRequests } from './place.ts';
+import type { BridgeRequests, JointRequests } from './place.ts';
 import type { StateReader } from './reading.ts';
 import type { AnyKeyspace, KeyspaceDefinition, LiveRecord } from './record.ts';
 
@@ -54,6 +54,7 @@ export interface Transaction extends StateReader {
   readonly nextRevision: Revision;
 
   readonly bridge: BridgeRequests;
+  readonly joint: JointRequests;
 
   put<V>(
     keyspace: KeyspaceDefinition<V>,

@@ -16,6 +16,7 @@ export function grantLock(
   claim: LockClaim,
   origin: MemberId,
 ): LiveRecord {
+  if (claim.joint !== undefined) tx.joint.enqueue(keyspace, name, claim.joint);
   const record = tx.put(keyspace, name, lockFacet(keyspace).valueOf(claim.owner), {
     lease: claim.lease,
     deadline: claim.ttlMs === 0 ? 0 : tx.time + claim.ttlMs,

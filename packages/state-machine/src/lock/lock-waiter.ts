@@ -25,6 +25,7 @@ export const LOCK_WAITER: WaiterKind = {
     const name = waiter.keys[0]!;
     const claim = decodeClaim(waiter.args);
     if (claim.lease !== 0 && tx.lease(claim.lease) === undefined) return WAITER_CANCELLED;
+    if (claim.joint && !tx.joint.isPossible(keyspace, name, claim.joint)) return WAITER_CANCELLED;
     const head = tx.bridgeHead(keyspace, name);
     if (head?.kind === 'elsewhere') return undefined;
     if (claim.shared === true) return serveShare(tx, waiter, claim);

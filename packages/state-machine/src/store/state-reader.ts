@@ -23,6 +23,7 @@ import type {
   LiveRecord,
   LockNote,
   MemberRecord,
+  PlaceKind,
   RemovedMember,
   StateReader,
   TenantState,
@@ -217,6 +218,10 @@ export class StoreReader implements StateReader {
 
   bridgeHead(keyspace: AnyKeyspace, key: ByteString): BridgeHead | undefined {
     return this.store.bridge.headAtKey(this, keyspace, key);
+  }
+
+  get placeKinds(): readonly PlaceKind[] {
+    return this.store.placeKinds;
   }
 
   lockCounts(keyspace: AnyKeyspace): { notes: number; waiters: number } {

@@ -14,6 +14,7 @@ import {
 import type {
   AnyKeyspace,
   BridgeHead,
+  PlaceKind,
   SettingReader,
   StateMachineOptions,
   StateReader,
@@ -60,6 +61,7 @@ export class Store {
   /** The used tables that count against the limits. */
   #countedTables: readonly KeyspaceTable[] = [];
   readonly settingReaders: ReadonlyMap<AnyKeyspace, SettingReader>;
+  readonly placeKinds: readonly PlaceKind[];
   leases = new LeaseTable();
   deadlines = new DeadlineIndex<Deadline>();
   queues = new WaitQueues();
@@ -87,6 +89,7 @@ export class Store {
     this.localUndone = options.localUndone;
     this.featureLevelMax = options.featureLevelMax ?? FEATURE_LEVEL;
     this.settingReaders = new Map(options.extensions.flatMap((one) => [...(one.settings ?? [])]));
+    this.placeKinds = options.extensions.flatMap((one) => one.places ?? []);
     const tables: KeyspaceTable[] = [];
     for (const extension of [bridge, ...options.extensions]) {
       for (const definition of extension.keyspaces) {

@@ -3,6 +3,7 @@ import type { ByteString, ClusterTimeMs, LeaseHandle, LeaseKind, Token } from '@
 import type {
   AnyKeyspace,
   BridgeRequests,
+  JointRequests,
   Lease,
   LiveRecord,
   LockNote,
@@ -17,6 +18,7 @@ export interface TransactionParts {
   leases(tx: MachineTransaction): LeasePart;
   waiters(tx: MachineTransaction): WaiterPart;
   bridge(tx: MachineTransaction): BridgePart;
+  joint(tx: MachineTransaction): JointPart;
   raiseFence(tx: MachineTransaction, resource: ByteString, token: Token): void;
   removeFence(tx: MachineTransaction, resource: ByteString): boolean;
   setLockNote(
@@ -54,6 +56,14 @@ export interface WaiterPart {
   touch(table: KeyspaceTable, key: ByteString): void;
   serve(): void;
   forget(): void;
+}
+
+export interface JointPart extends JointRequests {
+  /** There are joint holds, and changes that `settle` has not seen. */
+  readonly isBehind: boolean;
+  begin(): void;
+  /** Ends each joint hold that has lost one of its records. */
+  settle(): void;
 }
 
 export interface BridgePart extends BridgeRequests {

@@ -41,7 +41,7 @@ import { OptionRow } from '../store/option-table.ts';
 import type { MachineRegistry } from '../store/registry.ts';
 import { StoreReader } from '../store/state-reader.ts';
 import type { Store } from '../store/store.ts';
-import type { BridgePart, LeasePart, TransactionParts, WaiterPart } from './parts.ts';
+import type { BridgePart, JointPart, LeasePart, TransactionParts, WaiterPart } from './parts.ts';
 import { commitChange, RecordChange } from './record-change.ts';
 import { RecordWrites } from './record-writes.ts';
 
@@ -82,6 +82,7 @@ export class MachineTransaction extends StoreReader implements Transaction {
   readonly leaseWrites: LeasePart;
   readonly waiterWrites: WaiterPart;
   readonly bridge: BridgePart;
+  readonly joint: JointPart;
   /** Revision carried by the next write; 0 until the first. */
   taken: Revision = 0;
   /** Position of the next change within that revision. */
@@ -110,6 +111,7 @@ export class MachineTransaction extends StoreReader implements Transaction {
     this.leaseWrites = parts.leases(this);
     this.waiterWrites = parts.waiters(this);
     this.bridge = parts.bridge(this);
+    this.joint = parts.joint(this);
   }
 
   begin(head: TransactionHead): void {
@@ -132,12 +134,16 @@ export class MachineTransaction extends StoreReader implements Transaction {
     this.#leaseEnds = undefined;
     this.records.begin();
     this.bridge.begin();
+    this.joint.begin();
   }
 
   /** Serves the waiters after the procedure or expiry has run. Throws BridgeRefusal. */
   finish(mayRefuse: boolean): void {
-    if (this.bridge.isActive) this.bridge.finish(mayRefuse);
-    else this.waiterWrites.serve();
+    do {
+      if (this.joint.isBehind) this.joint.settle();
+      if (this.bridge.isActive) this.bridge.finish(mayRefuse);
+      else this.waiterWrites.serve();
+    } while (this.joint.isBehind);
   }
 
   /** Call this before any write that takes no revision. */

@@ -7,14 +7,14 @@ import { printJson } from '../../client/output.ts';
 import { EXIT_CODES } from '../../exit-code.ts';
 import { HeldJob } from './hold/held-job.ts';
 import { Locker } from './hold/locker.ts';
-import { choosePorts, type PortFlags } from './hold/ports.ts';
 import { RedisOutage } from './hold/redis-hold.ts';
+import { type TargetFlags, targetOf } from './hold/target.ts';
 import { catchSignals, exitCodeFor } from './job/job.ts';
 import { checkProcessControl } from './job/process-tree.ts';
 
 const RETRY_MS = 1000;
 
-export interface ElectFlags extends PortFlags {
+export interface ElectFlags extends TargetFlags {
   readonly ttl: number;
   readonly value?: string;
   readonly once?: true;
@@ -37,7 +37,7 @@ export async function runElected(
   const { ttl, value = `${hostname()}:${process.pid}` } = flags;
   checkProcessControl();
   const claim = { name, value, ttlMs: ttl, endMs: Number.POSITIVE_INFINITY, say };
-  const locker = await Locker.open(claim, await choosePorts(flags, 'etcd'));
+  const locker = await Locker.open(claim, await targetOf(flags, 'etcd'));
   const interruption = new AbortController();
   const { signal } = interruption;
   let term: HeldJob | undefined;

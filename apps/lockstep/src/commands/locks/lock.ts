@@ -5,11 +5,11 @@ import { EXIT_CODES } from '../../exit-code.ts';
 import { type Held, WaitOver } from './hold/held.ts';
 import { HeldJob } from './hold/held-job.ts';
 import { Locker, type OwnedHold } from './hold/locker.ts';
-import { choosePorts, type PortFlags } from './hold/ports.ts';
+import { type TargetFlags, targetOf } from './hold/target.ts';
 import { catchSignals, exitCodeFor } from './job/job.ts';
 import { checkProcessControl } from './job/process-tree.ts';
 
-export interface LockFlags extends PortFlags {
+export interface LockFlags extends TargetFlags {
   readonly ttl: number;
   /** 0 is no limit. */
   readonly wait: number;
@@ -46,7 +46,7 @@ async function holdAndRun(
 ): Promise<number> {
   const endMs = monotonicMs() + (flags.wait || Number.POSITIVE_INFINITY);
   const claim = { name, ttlMs: flags.ttl, endMs, say };
-  const locker = await Locker.open(claim, await choosePorts(flags, 'redis', endMs));
+  const locker = await Locker.open(claim, await targetOf(flags, 'redis'));
   const interruption = new AbortController();
   const { signal } = interruption;
   let running: HeldJob | undefined;

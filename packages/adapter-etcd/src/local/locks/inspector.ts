@@ -15,6 +15,7 @@ import {
 import {
   encodeForcedRelease,
   ForcedRelease,
+  isTied,
   type LockRow,
   type StateView,
 } from '@lockstep/state-machine';
@@ -54,7 +55,7 @@ const namesTenantPrefix = (state: StateView, key: ByteString): boolean =>
     .all()
     .some((tenant) => tenant.prefixes('read', ETCD_NAMES).includes(`${key}/`));
 
-function rulesOf(others: OtherKeys): QueueRules<LockKey> {
+function rulesOf(state: StateView, others: OtherKeys): QueueRules<LockKey> {
   function holdersOf(contenders: readonly LockKey[], name: ByteString): readonly LockKey[] {
     // The key `NAME` and the queue under `NAME/` do not see each other.
     const single = contenders.find(isSingle);
@@ -76,7 +77,7 @@ function rulesOf(others: OtherKeys): QueueRules<LockKey> {
     compare: (a, b) => ascending(a.key, b.key),
     leaseText: leaseHex,
     dropped: (name) => others.forget(name),
-    identifierOf(contender, state) {
+    identifierOf(contender) {
       const record = state.get(ETCD, contender.key);
       return record && !isSingle(contender) ? identifierIn(record) : undefined;
     },
@@ -87,10 +88,13 @@ function rulesOf(others: OtherKeys): QueueRules<LockKey> {
       const next = keys && contenders.find(({ holds }) => !holds);
       const blocks = (one: QueuedKey): boolean =>
         one.token < next!.token &&
+        !isTied(state, ETCD, one.key) &&
         !(next!.isNumbered && one.isNested) &&
         (typeof next!.wants === 'number' || waitsFor(name, next!, one));
+      const data = next && keys?.find((one) => one.isData && blocks(one));
       return {
-        blockedBy: next && keys?.find(blocks)?.key,
+        blockedBy: next && (data ?? keys?.find(blocks))?.key,
+        isBlockedByData: data !== undefined,
         isSemaphore: typeof contenders[0]?.wants === 'number',
       };
     },
@@ -111,7 +115,7 @@ function endingOf(args: unknown, record: unknown): LockEnding {
 /** The locks, elections and semaphores of client-side recipes and of the Lock service. */
 function inspectEtcdLocks(state: StateView, observer: LockObserver): LockInspector {
   const others = new OtherKeys(state);
-  const queues = new LockQueues(state, observer, rulesOf(others));
+  const queues = new LockQueues(state, observer, rulesOf(state, others));
   const isInUse = (name: ByteString): boolean => queues.contendersOf(name).length > 0;
 
   /** Returns the lock's name, if the key is a contender. */
@@ -121,7 +125,8 @@ function inspectEtcdLocks(state: StateView, observer: LockObserver): LockInspect
     askedAt: number | undefined,
   ): ByteString | undefined {
     const claim = claimOf(key, record);
-    if (claim === undefined) return undefined;
+    // A joint hold is listed once, as its Redis lock.
+    if (claim === undefined || isTied(state, ETCD, key)) return undefined;
     const { name, owner, wants, isNumbered = false } = claim;
     if (wants === 'single' && namesTenantPrefix(state, key)) return undefined;
     const { lease, token } = record;

@@ -1,9 +1,10 @@
 // etcd's recipes wait for every older key under `NAME/`, also for plain data and nested locks.
 // This index has those other keys, for each lock that `LockQueues` follows.
 import { type ByteString, NameMap } from '@lockstep/model';
-import type { StateView } from '@lockstep/state-machine';
+import { isTied, type StateView } from '@lockstep/state-machine';
 import { ETCD, type EtcdRecord } from '../../state/keyspace.ts';
-import { claimOf, isNamedAfterLease, type QueuedKey, wantsOf } from './recipes.ts';
+import { isMirrorName, isNamedAfterLease } from '../../state/locks/recognize.ts';
+import { claimOf, type QueuedKey, wantsOf } from './recipes.ts';
 
 const KEYS_PER_LOCK_MAX = 256;
 
@@ -13,11 +14,14 @@ interface Found {
   readonly isTruncated: boolean;
 }
 
-const queuedKey = (key: ByteString, record: EtcdRecord): QueuedKey => ({
+const queuedKey = (name: ByteString, key: ByteString, record: EtcdRecord): QueuedKey => ({
   key,
   token: record.createRevision,
   wants: wantsOf(record),
-  isNested: isNamedAfterLease(key, record),
+  isData: !isMirrorName(key) && claimOf(key, record) === undefined,
+  isNested:
+    key.includes('/', name.length + 1) &&
+    (record.lease === 0 ? isMirrorName(key) : isNamedAfterLease(key, record)),
 });
 
 export class OtherKeys {
@@ -41,7 +45,8 @@ export class OtherKeys {
     const keys: QueuedKey[] = [];
     // `0` is the byte after the slash.
     this.#state.range(ETCD, `${name}/`, `${name}0`, (key, record) => {
-      if (key !== known && claimOf(key, record)?.name !== name) keys.push(queuedKey(key, record));
+      const isContender = claimOf(key, record)?.name === name && !isTied(this.#state, ETCD, key);
+      if (key !== known && !isContender) keys.push(queuedKey(name, key, record));
       return keys.length < KEYS_PER_LOCK_MAX;
     });
     if (keys.length === 0) this.forget(name);
@@ -51,9 +56,9 @@ export class OtherKeys {
   add(name: ByteString, key: ByteString, record: EtcdRecord): void {
     const keys = this.of(name)?.keys;
     if (keys === undefined) {
-      this.#byLock.set(name, { keys: [queuedKey(key, record)], isTruncated: false });
+      this.#byLock.set(name, { keys: [queuedKey(name, key, record)], isTruncated: false });
     } else if (keys.length < KEYS_PER_LOCK_MAX && !keys.some((one) => one.key === key)) {
-      keys.push(queuedKey(key, record));
+      keys.push(queuedKey(name, key, record));
     }
   }
 

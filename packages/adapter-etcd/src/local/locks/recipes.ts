@@ -19,6 +19,8 @@ export interface QueuedKey {
   readonly owner?: ByteString;
   /** A contender of a lock further down, which a numbered contender does not wait for. */
   readonly isNested?: boolean;
+  /** It contends for no lock at all. */
+  readonly isData?: boolean;
   readonly isNumbered?: boolean;
 }
 
@@ -78,13 +80,6 @@ export function claimOf(key: ByteString, record: EtcdRecord): Intent | undefined
   }
   const isSingle = UUID_LENGTHS.includes(length) && SINGLE_KEY.test(key);
   return isSingle ? { name: key, owner, wants: 'single' } : undefined;
-}
-
-/** The rule by which `@lockstep/client` knows the key of a nested lock. */
-export function isNamedAfterLease(key: ByteString, record: EtcdRecord): boolean {
-  if (record.lease === 0) return false;
-  const hex = leaseHex(recordLeaseId(record));
-  return hex[0] !== '-' && (key.endsWith(`/${hex}`) || sharedLeaseIn(key) === hex);
 }
 
 /** Whether a contender waits for this older key, however few other keys there are. */

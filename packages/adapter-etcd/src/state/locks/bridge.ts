@@ -3,12 +3,14 @@ import { BRIDGED_OWNER_BYTES_MAX, type QueuePlace } from '@lockstep/state-machin
 import { ETCD, valueBytes } from '../keyspace.ts';
 import { etcdAddress } from './bridge-address.ts';
 import { isOccupied, MIRROR, unservedKeys } from './bridge-claims.ts';
+import { jointQueue } from './joint.ts';
 
 /** etcd's recipe: of the keys under `NAME/`, the one with the lowest create revision holds. */
 export const etcdPlace: QueuePlace = {
   name: 'etcd',
   form: 'queue',
   keyspace: ETCD,
+  joint: jointQueue,
   ...etcdAddress,
   isLocation: () => true,
   locate(key) {

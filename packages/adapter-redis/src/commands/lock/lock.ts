@@ -5,6 +5,7 @@ import {
   extendLock,
   forceLock,
   isOwner,
+  isTied,
   type LockGrant,
   lockInfo,
   lockQueue,
@@ -44,6 +45,7 @@ import { keyword } from '../../wire/keyword.ts';
 import type { Reply } from '../../wire/reply.ts';
 import {
   container,
+  type Effects,
   FOR_LOCKS,
   family,
   GROW,
@@ -58,6 +60,7 @@ import {
 import { forcedDelay, setDelay } from './delay.ts';
 import { lockFences } from './fences.ts';
 import { lockHistory } from './history.ts';
+import { etcdLoginRefusal, jointClaimOf, turn } from './joint.ts';
 import { listLocks } from './list.ts';
 import { lockWatch } from './watch.ts';
 
@@ -105,7 +108,7 @@ function grantedToken(result: LockGrant | Reply): Token | undefined {
   return 'items' in result ? (result.items[1] as Token) : undefined;
 }
 
-function acquire(execution: Execution, argv: readonly ByteString[]): Reply {
+function acquire(execution: Execution, argv: readonly ByteString[], isJoint = false): Reply {
   const options = parseAcquire(argv);
   const { client, time } = execution;
   if (options.session && client === undefined) {
@@ -118,6 +121,11 @@ function acquire(execution: Execution, argv: readonly ByteString[]): Reply {
   const { ttlMs, blockMs, shared, reentrant, unfair } = options;
   if (shared && tx.featureLevel < SINCE.sharedLocks) {
     throw new CommandError('ERR SHARED locks are not supported yet');
+  }
+  const joint = isJoint ? jointClaimOf(execution, key, options) : undefined;
+  const isOwn = joint && lockInfo(tx, keyspace, key)?.owner === owner;
+  if (isOwn && !isTied(tx, keyspace, key)) {
+    throw new CommandError('NOHOLD this owner has the Redis lock alone; use a new owner');
   }
   spendOnSharers(execution, key, SHARER_WRITTEN_STEPS);
   spendOnQueue(execution, key, 1);
@@ -133,6 +141,7 @@ function acquire(execution: Execution, argv: readonly ByteString[]): Reply {
     shared,
     reentrant,
     unfair,
+    joint,
     sender: senderOf(execution, key),
     wait: waits ? { deadline, queueMax: limit } : undefined,
   });
@@ -353,6 +362,20 @@ const SHOWN = keysAt(SUBCOMMAND_KEY, 'RO access');
 const CHANGED = keysAt(SUBCOMMAND_KEY, 'RW update');
 const FOR_ADMINS = { ...FOR_LOCKS, categories: ['admin', 'lock'] } as const;
 
+const ACQUIRING: Effects & Partial<SessionCommand> = {
+  ...FOR_LOCKS,
+  blocks,
+  waitMs: (argv) => parseAcquire(argv).blockMs ?? 0,
+  served,
+  giveBack: (argv, result, revision) => {
+    const token = grantedToken(result as LockGrant | Reply);
+    // An older token belongs to a hold that an earlier command began.
+    if (token === undefined || token !== (revision ?? token)) return undefined;
+    return ['LOCK', 'RELEASE', argv[2]!, argv[3]!, 'TOKEN', String(token)];
+  },
+  identified: true,
+};
+
 const subcommands: readonly SessionCommand[] = [
   write('lock|release', -4, WRITE_FAST, CHANGED, 'Gives a lock back.', release, FOR_LOCKS),
   write('lock|extend', -6, WRITE_FAST, CHANGED, 'Moves the expiry of a lock one holds.', extend, {
@@ -380,18 +403,30 @@ const subcommands: readonly SessionCommand[] = [
     CHANGED,
     'Takes a lock and returns its fencing token, in a fair queue if asked to wait.',
     acquire,
+    ACQUIRING,
+  ),
+  write(
+    'lock|hold',
+    -5,
+    [...GROW, 'blocking', 'noscript', 'no_multi'],
+    CHANGED,
+    "Takes a lock, and joins etcd's lock of that name with the same token.",
+    (execution, argv) => acquire(execution, argv, true),
     {
-      ...FOR_LOCKS,
-      blocks,
-      waitMs: (argv) => parseAcquire(argv).blockMs ?? 0,
-      served,
-      giveBack: (argv, result, revision) => {
-        const token = grantedToken(result as LockGrant | Reply);
-        // An older token belongs to a hold that an earlier command began.
-        if (token === undefined || token !== (revision ?? token)) return undefined;
-        return ['LOCK', 'RELEASE', argv[2]!, argv[3]!, 'TOKEN', String(token)];
-      },
-      identified: true,
+      ...ACQUIRING,
+      level: SINCE.jointHolds,
+      refusal: (session, argv) => etcdLoginRefusal(session, argv[2]!),
+    },
+  ),
+  read(
+    'lock|turn',
+    4,
+    [...READ, 'noscript', 'no_multi'],
+    SHOWN,
+    'What a joint hold waits for.',
+    turn,
+    {
+      level: SINCE.jointHolds,
     },
   ),
   write(

@@ -10,14 +10,22 @@ import {
 import {
   type AppliedTransaction,
   type ChangeEvent,
+  isTied,
+  jointHoldAt,
   LOCK_WAITER_KIND,
   type LockNote,
+  lockInfo,
   type StateEvent,
   type StateReader,
 } from '@lockstep/state-machine';
-import { databaseOf } from '../../state/keyspaces.ts';
+import { databaseOf, keyspaceOf } from '../../state/keyspaces.ts';
 import { decodeLockDetails } from '../../state/lock-session.ts';
-import { isClientLock, lockKey, redissonHolders } from '../../state/locks/recognize.ts';
+import {
+  isClientLock,
+  lockKey,
+  redissonHolders,
+  splitLockKey,
+} from '../../state/locks/recognize.ts';
 import { noteUseAsLock, valueUseOf } from '../../state/locks/value-use.ts';
 import { REDIS_PROTOCOL, type RedisEvent } from '../../state/notification.ts';
 import type { RedisRecord } from '../../state/value.ts';
@@ -48,6 +56,8 @@ export class LockEvents {
   readonly #rows: Rows;
   readonly #state: StateReader;
   readonly #observer: LockObserver;
+  /** The joint holds that still wait in etcd's queue, and since when. Their grant is put off. */
+  readonly #behind = new Map<string, ClusterTimeMs>();
 
   constructor(rows: Rows, state: StateReader, observer: LockObserver) {
     this.#rows = rows;
@@ -62,11 +72,39 @@ export class LockEvents {
     for (let i = 0; i < events.length; i++) {
       const event = events[i]!;
       if (event.kind !== 'change') this.#other(event);
-      else if (event.previousNote !== undefined || ends(event.record) || ends(event.previous)) {
+      else if (this.#mayBeLock(event)) {
         const db = databaseOf.get(event.keyspace);
         if (db !== undefined) this.#change(lockKey(db, event.key), event, transaction, i);
       }
     }
+    if (this.#behind.size > 0) this.#grantWaiting(transaction);
+  }
+
+  #mayBeLock({ keyspace, key, record, previous, previousNote }: ChangeEvent): boolean {
+    if (previousNote !== undefined || ends(record) || ends(previous)) return true;
+    return previous === undefined && isTied(this.#state, keyspace, key);
+  }
+
+  #grantWaiting({ events, time }: AppliedTransaction): void {
+    for (const [key, since] of this.#behind) {
+      const [db, name] = splitLockKey(key);
+      const hasMoved = events.some(
+        (one) => one.kind === 'change' && !one.record && one.key.startsWith(name),
+      );
+      if (!hasMoved) continue;
+      const hold = jointHoldAt(this.#state, keyspaceOf(db), name);
+      if (hold?.blocker()) continue;
+      this.#behind.delete(key);
+      if (hold !== undefined) this.#granted(key, time - since);
+    }
+  }
+
+  /** For a lock that has a note. */
+  #granted(key: string, waitedMs: number): void {
+    const [db, name] = splitLockKey(key);
+    const { owner, token, meta: details } = lockInfo(this.#state, keyspaceOf(db), name)!;
+    const { meta, client } = decodeLockDetails(details);
+    this.#observer.granted(key, owner, token, waitedMs, meta, client?.address);
   }
 
   #other(event: StateEvent): void {
@@ -88,11 +126,16 @@ export class LockEvents {
     const previous = event.previous as RedisRecord | undefined;
     const record = event.record as RedisRecord | undefined;
     const wasHeld = wasLock(event);
+    const isBehind = this.#behind.size > 0 && this.#behind.has(key);
     if (wasHeld && keepsToken(event)) {
+      if (isBehind) return;
       this.#sameLock(key, event, transaction, at);
       return;
     }
-    if (wasHeld) this.#end(key, ownersOf(previous!, event.previousNote), event, transaction);
+    if (isBehind) {
+      this.#behind.delete(key);
+      this.#observer.changed(key);
+    } else if (wasHeld) this.#end(key, ownersOf(previous!, event.previousNote), event, transaction);
     if (record !== undefined && isClientLock(record)) {
       const use = valueUseOf(this.#state, event.key, record, false);
       for (const owner of ownersOf(record, undefined)) {
@@ -103,7 +146,10 @@ export class LockEvents {
     const note = record && this.#state.lockNote(event.keyspace, event.key);
     if (note !== undefined && note.token === record!.token) {
       if (note.holds === 0) this.#observer.changed(key);
-      else {
+      else if (jointHoldAt(this.#state, event.keyspace, event.key)?.blocker()) {
+        this.#behind.set(key, transaction.time - waitedMs(transaction, at));
+        this.#observer.queued(key, textOf(record!), note.token);
+      } else {
         const { meta, client } = decodeLockDetails(note.meta);
         const waited = waitedMs(transaction, at);
         this.#observer.granted(key, textOf(record!), note.token, waited, meta, client?.address);

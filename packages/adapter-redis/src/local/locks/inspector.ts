@@ -5,6 +5,9 @@ import {
   type AppliedTransaction,
   encodeForcedRelease,
   ForcedRelease,
+  jointHoldAt,
+  type LiveRecord,
+  lockInfo,
   lockQueue,
   type StateReader,
 } from '@lockstep/state-machine';
@@ -32,7 +35,7 @@ function databaseIn(name: ByteString): number | undefined {
 
 function millisecondsLeft(
   state: StateReader,
-  record: RedisRecord,
+  record: LiveRecord,
   clusterMs: number,
 ): number | undefined {
   const lease = record.lease === 0 ? undefined : state.lease(record.lease);
@@ -105,18 +108,22 @@ export class RedisLockInspector implements LockInspector {
     const record = state.get(keyspace, key);
     const owner = record && this.#ownerOf(db, key, record, withPlainKeys);
     if (record === undefined || owner === undefined) return undefined;
+    const waiters = state.waiterCount(keyspace, key);
+    const joint = jointHoldAt(state, keyspace, key);
+    if (joint?.blocker())
+      return { owner: '', token: 0, leaseMsLeft: undefined, waiters: waiters + 1 };
     return {
       owner,
       token: record.token,
-      leaseMsLeft: millisecondsLeft(state, record, clusterMs),
-      waiters: state.waiterCount(keyspace, key),
+      leaseMsLeft: millisecondsLeft(state, joint?.queued.lease ? joint.queued : record, clusterMs),
+      waiters,
       closed: state.lockNote(keyspace, key)?.holds === 0,
     };
   }
 
   holders(joined: string, clusterMs: number): LockParty[] {
     const summary = this.summary(joined, clusterMs, true);
-    if (summary === undefined || summary.closed) return [];
+    if (summary === undefined || summary.closed || summary.token === 0) return [];
     const { owner, token, leaseMsLeft } = summary;
     const [db, key] = splitLockKey(joined);
     const note = this.#state.lockNote(keyspaceOf(db), key);
@@ -134,7 +141,8 @@ export class RedisLockInspector implements LockInspector {
           renewedMsAgo: one.deadline === record.deadline ? renewedMsAgo : undefined,
         }));
     }
-    const { value, lease } = record;
+    const { value } = record;
+    const lease = jointHoldAt(this.#state, keyspaceOf(db), key)?.queued.lease || record.lease;
     const readers = value.kind === 'string' ? [] : redissonHolders(value);
     if (readers.length > 1)
       return readers.map((one) => ({ owner: one, token, leaseMsLeft, renewedMsAgo }));
@@ -168,10 +176,14 @@ export class RedisLockInspector implements LockInspector {
 
   queue(joined: string, clusterMs: number, limit: number): LockParty[] {
     const [db, key] = splitLockKey(joined);
-    return lockQueue(this.#state, keyspaceOf(db), key, limit).map(({ owner, waiter }) => ({
+    const [state, keyspace] = [this.#state, keyspaceOf(db)];
+    const waiters = lockQueue(state, keyspace, key, limit).map(({ owner, waiter }) => ({
       owner,
       ageMs: Math.max(0, clusterMs - waiter.since),
     }));
+    if (!jointHoldAt(state, keyspace, key)?.blocker()) return waiters;
+    const { owner, acquiredAt } = lockInfo(state, keyspace, key)!;
+    return [{ owner, ageMs: Math.max(0, clusterMs - acquiredAt) }, ...waiters].slice(0, limit);
   }
 
   counts(): { held: number; waiters: number } {

@@ -1,5 +1,10 @@
 import { type ByteString, NameMap, type Token } from '@lockstep/model';
-import { type AppliedTransaction, type ChangeEvent, ForcedRelease } from '@lockstep/state-machine';
+import {
+  type AppliedTransaction,
+  type ChangeEvent,
+  ForcedRelease,
+  JOINT_ENDED,
+} from '@lockstep/state-machine';
 import type { CommandSpec, RemovalRule, RemovedLock } from '../../state/command.ts';
 import { REDIS_PROTOCOL, type RedisEvent } from '../../state/notification.ts';
 
@@ -31,9 +36,12 @@ export function lossOf(
   event: ChangeEvent,
   owner: ByteString,
 ): Loss {
-  if (transaction.events.length > 1 && search(transaction).endsLease) return 'disconnect';
+  const found = transaction.events.length > 1 ? search(transaction) : undefined;
+  const followsEtcd = found?.followers?.has(event.key);
+  if (found?.endsLease && !followsEtcd) return 'disconnect';
   if (transaction.args instanceof ForcedRelease) return 'unlock';
   if (transaction.origin === 0) return 'expire';
+  if (followsEtcd) return 'release';
   const { key, record, previous } = event;
   const removal = removalOf(rows, transaction, { key, owner, token: previous!.token });
   return removal ?? (record ? 'overwrite' : 'delete');
@@ -97,6 +105,8 @@ interface Findings {
   readonly events: AppliedTransaction['events'];
   /** The tokens that LOCK FORCE removed, by key. */
   forced: NameMap<Token> | undefined;
+  /** The joint holds that ended with their etcd key. */
+  followers: NameMap<true> | undefined;
   endsLease: boolean;
 }
 
@@ -105,10 +115,15 @@ let searched: Findings | undefined;
 
 function search({ events }: AppliedTransaction): Findings {
   if (searched?.events === events) return searched;
-  searched = { events, forced: undefined, endsLease: false };
+  searched = { events, forced: undefined, followers: undefined, endsLease: false };
   for (const event of events) {
     if (event.kind === 'lease-ended') searched.endsLease = true;
-    if (event.kind !== 'adapter' || event.protocol !== REDIS_PROTOCOL) continue;
+    if (event.kind !== 'adapter') continue;
+    if (event.protocol === JOINT_ENDED) {
+      searched.followers ??= new NameMap();
+      searched.followers.set(event.payload as ByteString, true);
+    }
+    if (event.protocol !== REDIS_PROTOCOL) continue;
     const payload = event.payload as RedisEvent;
     if (payload.kind !== 'forced') continue;
     searched.forced ??= new NameMap();

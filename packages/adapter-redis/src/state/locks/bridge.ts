@@ -5,8 +5,9 @@ import { dropElements } from '../collections.ts';
 import type { Execution } from '../command.ts';
 import { isForwarding } from '../forwarding.ts';
 import { DATABASES } from '../keyspace-numbers.ts';
-import { keyspaceOf } from '../keyspaces.ts';
+import { keyspaceOf, lockQueueMax } from '../keyspaces.ts';
 import { delayOf, lockDelay } from '../lock-delay.ts';
+import { encodeLockDetails } from '../lock-session.ts';
 import { type MessageEvent, REDIS_PROTOCOL } from '../notification.ts';
 import { type SubscriptionKind, subscriptionsOf } from '../subscription-table.ts';
 import { type RedisValue, stringValue } from '../value.ts';
@@ -94,7 +95,7 @@ const isOneSignal = (value: RedisValue): boolean =>
 export const placeName = (db: number): string => (db === 0 ? 'redis' : `redis/${db}`);
 
 const FORWARDED =
-  'the Redis port forwards to another server, which a bridge cannot reach; cut over first';
+  'the Redis port forwards to another server, whose locks this cluster cannot see; cut over first';
 
 function placeOf(db: number): KeyPlace {
   const keyspace = keyspaceOf(db);
@@ -107,6 +108,16 @@ function placeOf(db: number): KeyPlace {
     closedBecause: (reader) => (isForwarding(reader) ? FORWARDED : undefined),
     ownerOf: (reader, key) => shownOwner(reader, reader.get(keyspace, key)!.value),
     objection: objectionTo,
+    joint: {
+      database: db,
+      isData: (reader, key, { value, deadline, lease }) =>
+        deadline === 0 &&
+        lease === NO_LEASE &&
+        !keyspace.lock!.isClaimed!(value as RedisValue) &&
+        reader.lockNote(keyspace, key) === undefined,
+      metaOf: (meta) => encodeLockDetails({ meta, client: undefined }),
+      queueMax: (reader) => reader.option(lockQueueMax),
+    },
     unserved: unservedIn(keyspace, placeName(db)),
     isAwaited(reader, key) {
       const signal = signalList(key);

@@ -7,7 +7,7 @@ import { monotonicMs } from '../../../client/deadline.ts';
 import { WaitOver } from './held.ts';
 
 /** The address may be wrong. Scripts take exit code 75 for a busy lock, so this one gives 1. */
-export class NeverAnswered extends Error {}
+class NeverAnswered extends Error {}
 
 /**
  * Calls `giveUp` when `endMs` has passed, and each endpoint has failed since the last answer.

@@ -1,7 +1,7 @@
 import { monotonicMs } from '../../../client/deadline.ts';
 import { GRACE_AFTER_LOSS_MS_MAX, Job } from '../job/job.ts';
-import { graceOf, type Loss } from './held.ts';
-import type { Claim, OwnedHold } from './locker.ts';
+import { type Claim, graceOf, type Loss } from './held.ts';
+import type { OwnedHold } from './locker.ts';
 
 type JobClaim = Omit<Claim, 'endMs'>;
 

@@ -4,6 +4,16 @@ import { GRACE_MS_MAX, MARGIN } from '../job/job.ts';
 export type Say = (text: string) => void;
 export type Loss = Pick<LockLostError, 'message' | 'reason'>;
 
+export interface Claim {
+  readonly name: string;
+  readonly ttlMs: number;
+  /** The time of `monotonicMs` at which `--wait` runs out. Infinite without a limit. */
+  readonly endMs: number;
+  /** For an election: what observers see as the leader. */
+  readonly value?: string;
+  readonly say: Say;
+}
+
 /** A lock that is renewed until it is released. */
 export interface Held {
   readonly token: number;

@@ -1,14 +1,22 @@
 // The lock that `LOCK ACQUIRE` and `SET NX` take.
 import { once } from 'node:events';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { setLongTimer } from '@lockstep/replica/node/ports';
 import { monotonicMs } from '../../../client/deadline.ts';
-import { LockLease, type LockOptions } from '../../../client/lock-lease.ts';
+import { LockLease, type LockOptions, RETRY_MS } from '../../../client/lock-lease.ts';
 import { isFinal } from '../../../client/redis-member.ts';
 import { MARGIN } from '../job/job.ts';
-import { graceOf, type Held, type Loss, type Say, WaitOver } from './held.ts';
+import { type Claim, graceOf, type Held, type Loss, type Say, WaitOver } from './held.ts';
 
 /** No member granted or refused the lock. A later attempt may succeed. */
 export class RedisOutage extends Error {}
+
+interface RedisHold extends Held {
+  readonly lease: LockLease;
+  lose(reason: Loss['reason'], why: string): void;
+}
+
+const STEP_DOWN_CHECK_MS = 500;
 
 /** Returns undefined if the lock is not free within `options.waitMs`. */
 export async function holdInRedis(
@@ -17,7 +25,7 @@ export async function holdInRedis(
   options: LockOptions,
   signal: AbortSignal,
   say: Say,
-): Promise<Held | undefined> {
+): Promise<RedisHold | undefined> {
   const { ttlMs } = options;
   const lease = new LockLease(name, owner, options);
   if (!(await acquire(lease, signal))) {
@@ -43,7 +51,45 @@ export async function holdInRedis(
     if ((await lease.release()) || loss.signal.aborted) return;
     say(`could not release '${name}'; it expires within ${ttlMs} ms`);
   }
-  return { token: lease.token, signal: loss.signal, killAtMs, release };
+  return { token: lease.token, signal: loss.signal, killAtMs, release, lease, lose };
+}
+
+/** Waits until a joint hold is first in etcd's queue too. Otherwise it releases the hold. */
+export async function awaitTurn(
+  hold: RedisHold,
+  { name, endMs, value, say }: Claim,
+  signal: AbortSignal,
+): Promise<Held | undefined> {
+  let isFirst = false;
+  let named: string | undefined;
+  try {
+    for (; ; await sleep(RETRY_MS)) {
+      const [state, key] = await hold.lease.turn();
+      if (state === 'lost' || signal.aborted || hold.signal.aborted) return undefined;
+      isFirst = state === 'held' || state === 'step-down';
+      if (isFirst) break;
+      if (state === 'data') {
+        throw new Error(`NOHOLD the etcd key '${key}' has no lease, and would block it for ever`);
+      }
+      if (state === 'leased' && key !== named) {
+        named = key;
+        say(`waiting for the etcd key '${key}', which lies below '${name}' and may be data`);
+      }
+      if (monotonicMs() >= endMs) throw new WaitOver(hold.lease.failures.join('; '));
+    }
+  } finally {
+    if (!isFirst) await hold.release();
+  }
+  if (value !== undefined) void followStepDown(hold).catch(() => undefined);
+  return hold;
+}
+
+async function followStepDown({ lease, lose, signal }: RedisHold): Promise<void> {
+  while (!lease.isClosed && !signal.aborted) {
+    const [state] = await lease.turn();
+    if (state === 'step-down') lose(state, 'its holder was asked to step down');
+    await sleep(STEP_DOWN_CHECK_MS);
+  }
 }
 
 /** Unless it returns true, it leaves neither a hold nor a place in the queue. */
@@ -68,7 +114,7 @@ const failuresOf = ({ failures }: LockLease): string =>
   failures.length === 0 ? '' : ` (${failures.join('; ')})`;
 
 /** Adds what to do about a member's refusal. */
-export function withNextStep(message: string): string {
+function withNextStep(message: string): string {
   if (message.startsWith('NOAUTH')) {
     return (
       `${message.replace(/\.$/, '')}; give the Redis password in LOCKSTEP_REDIS_PASSWORD, ` +

@@ -14,6 +14,7 @@ record Claim(List<String> names, int permits, boolean isTerm, LockOptions option
   /** Each name takes three of the 128 operations that a transaction may have by default. */
   static final int NAMES_MAX = 40;
   static final Pattern PERMITS_IN_VALUE = Pattern.compile("semaphore/(\\d+) ");
+  private static final Pattern MIRROR = Pattern.compile("/bridge-\\d+\\z");
   private static final Pattern LEASE_IN_KEY = Pattern.compile("/([\\da-f]{1,16})(?:-\\d{1,9})?\\z");
 
   Claim {
@@ -40,10 +41,23 @@ record Claim(List<String> names, int permits, boolean isTerm, LockOptions option
     return new Claim(List.of(Arguments.text("name", name)), 0, true, options);
   }
 
-  /** A contender of a lock such as NAME/7 has a key further down, named after its lease. All other keys contend for NAME. */
-  static boolean isNested(String name, KeyValue kv) {
-    var match = LEASE_IN_KEY.matcher(kv.getKey().toStringUtf8());
-    return match.find(name.length() + 1) && kv.getLease() != 0 && Long.parseUnsignedLong(match.group(1), 16) == kv.getLease();
+  /** A key without a lease never leaves the queue, unless it stands for another protocol's holder. */
+  static boolean isData(KeyValue kv) {
+    return kv.getLease() == 0 && !MIRROR.matcher(kv.getKey().toStringUtf8()).find();
+  }
+
+  /** False for data, and for a contender of a lock such as NAME/7. That key is further down, and is named after its lease or is a mirror. */
+  static boolean contends(String name, KeyValue kv) {
+    var below = kv.getKey().toStringUtf8().substring(name.length() + 1);
+    if (kv.getLease() == 0) return !isData(kv) && !below.contains("/");
+    var match = LEASE_IN_KEY.matcher(below);
+    return !match.find() || Long.parseUnsignedLong(match.group(1), 16) != kv.getLease();
+  }
+
+  /** Other etcd clients wait for such a key, and it may be a holder's that has lost its lease. */
+  static RefusedException blockedByData(String name, KeyValue kv) {
+    return new RefusedException("The lock \"" + name + "\" would wait for ever for the key \"" + kv.getKey().toStringUtf8()
+        + "\", which has no lease. Move that key, or use another name.", false);
   }
 
   String title() {

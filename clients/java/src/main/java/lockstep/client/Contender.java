@@ -36,7 +36,7 @@ final class Contender {
    */
   private record Heir(ByteString key, CompletableFuture<Answer> turn) {}
 
-  /** A read's limit grows by this factor when the keys of nested locks have filled it. */
+  /** A read's limit grows by this factor when data or nested locks have filled it. */
   static final int WIDER = 32;
   private static final Heir TOO_LATE = new Heir(null, null);
   /** For this long, a waiter expects its turn from the contender before it in the same client. */
@@ -60,6 +60,8 @@ final class Contender {
   /** One of these must leave before this contender can hold. They are not known if other keys have filled the read. */
   private List<ByteString> blockers = List.of();
   private long nearestToken;
+  /** It is thrown once no contender is ahead. Until then, a holder may yet delete the key. */
+  private RefusedException refusal;
   private boolean areBlockersKnown, isFirst, hasUnansweredJoin;
   private long limit;
   private volatile boolean isLeaving;
@@ -177,8 +179,8 @@ final class Contender {
   private void awaitRenewal(LeaseState seen) throws InterruptedException {
     lease.freshen(now());
     if (!Clock.await(seen.replaced(), now() + connection.settings.timeout())) throw connection.health.unreachable();
-    var refusal = lease.state.refusal();
-    if (refusal != null) throw new RefusedException(refusal.getMessage(), refusal.isQuota);
+    var refused = lease.state.refusal();
+    if (refused != null) throw new RefusedException(refused.getMessage(), refused.isQuota);
   }
 
   /** Waits until the queue may have changed. Returns true after a hand-over. */
@@ -189,7 +191,7 @@ final class Contender {
     var before = shared.byToken().get(nearestToken);
     var self = new Heir(keys.get(0), turn);
     // A bridge can replace a key by another one with the same create revision.
-    boolean isHeir = before != null && claim.isOneLock() && before.keys.equals(blockers)
+    boolean isHeir = before != null && claim.isOneLock() && refusal == null && before.keys.equals(blockers)
         && before.heir.updateAndGet(last -> last == TOO_LATE ? last : self) == self;
     requests.listeners.incrementAndGet();
     try {
@@ -281,11 +283,13 @@ final class Contender {
   /** Finds the blockers in an answer that ends with the queues. */
   private void noteQueues(Answer read) {
     blockers = List.of();
+    refusal = null;
     int at = read.reply().getResponsesCount() - claim.names().size();
     for (var name : claim.names()) {
       var queue = read.reply().getResponses(at++).getResponseRange();
-      var older = queue.getKvsList().stream()
-          .filter(kv -> (token == 0 || kv.getCreateRevision() < token) && !Claim.isNested(name, kv)).limit(claim.depth()).toList();
+      var before = queue.getKvsList().stream().filter(kv -> token == 0 || kv.getCreateRevision() < token).toList();
+      before.stream().filter(Claim::isData).findAny().ifPresent(kv -> refusal = Claim.blockedByData(name, kv));
+      var older = before.stream().filter(kv -> Claim.contends(name, kv)).limit(claim.depth()).toList();
       areBlockersKnown = older.size() == claim.depth() || !queue.getMore();
       if (!areBlockersKnown) {
         limit = Math.min(limit * WIDER, Integer.MAX_VALUE);
@@ -297,5 +301,6 @@ final class Contender {
         return;
       }
     }
+    if (refusal != null) throw refusal;
   }
 }

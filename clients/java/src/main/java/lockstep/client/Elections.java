@@ -61,7 +61,7 @@ final class Elections {
   }
 
   static Optional<Leader> leaderAmong(String name, Collection<KeyValue> queue) {
-    return queue.stream().filter(kv -> !Claim.isNested(name, kv))
+    return queue.stream().filter(kv -> Claim.contends(name, kv))
         .min(Comparator.comparingLong(KeyValue::getCreateRevision)).map(Elections::leaderOf);
   }
 
@@ -114,7 +114,7 @@ final class Elections {
         .setSortTarget(RangeRequest.SortTarget.CREATE).setSortOrder(RangeRequest.SortOrder.ASCEND);
     for (long limit = 1; ; limit *= Contender.WIDER) {
       var queue = requests.run(Requests.range(keys.setLimit(limit))).reply().getResponses(0).getResponseRange();
-      var oldest = queue.getKvsList().stream().filter(kv -> !Claim.isNested(name, kv)).findFirst();
+      var oldest = queue.getKvsList().stream().filter(kv -> Claim.contends(name, kv)).findFirst();
       if (oldest.isPresent() || !queue.getMore()) return oldest;
     }
   }

@@ -1,0 +1,548 @@
+// `lockstep lock` and `lockstep elect` take one hold with one token, at whichever port they ask.
+import { once } from 'node:events';
+import { type Client, connect } from '@lockstep/client';
+import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
+import { AUTH, LEASE, LOCK } from '../../packages/adapter-etcd/src/wire/api.ts';
+import { Cluster, MAIN, type Member } from '../support/cluster.ts';
+import { Etcd } from '../support/etcd.ts';
+import { accepts, Server } from '../support/launcher.ts';
+import { redis as originalRedis } from '../support/originals.ts';
+import { closedAddress, freePort } from '../support/ports.ts';
+import { previousBuild } from '../support/previous-build.ts';
+import { spawnTied } from '../support/processes.ts';
+import { Redis } from '../support/redis.ts';
+import { Relay, splice } from '../support/relay.ts';
+import { testsWith } from '../support/tools.ts';
+import { until } from '../support/until.ts';
+
+type Variables = Record<string, string>;
+
+const { main: PREVIOUS } = previousBuild();
+const isLinux = process.platform === 'linux';
+
+function start(words: string[], variables: Variables, main = MAIN) {
+  const env = { PATH: process.env.PATH, ...variables };
+  const child = spawnTied(process.execPath, [main, ...words], { env });
+  const run = {
+    child,
+    stdout: '',
+    stderr: '',
+    exit: once(child, 'close').then(([code]) => code as number),
+    async token() {
+      const hasPrinted = () => run.stdout.includes('\n');
+      await until(hasPrinted, 60_000, () => run.stderr);
+      return Number(run.stdout.split('\n')[0]);
+    },
+  };
+  child.stdout!.on('data', (chunk) => (run.stdout += chunk));
+  child.stderr!.on('data', (chunk) => (run.stderr += chunk));
+  return run;
+}
+
+/** The command prints its token, and holds until its input ends. */
+function hold(verb: string, name: string, variables: Variables, main = MAIN, ttl = '2m') {
+  const job = ['sh', '-c', 'echo $LOCKSTEP_TOKEN; cat'];
+  const run = start([...verb.split(' '), '--ttl', ttl, name, ...job], variables, main);
+  onTestFinished(() => void run.child.kill('SIGKILL'));
+  return run;
+}
+
+/** One member, and a client of each of its ports. */
+class Site {
+  cluster!: Cluster;
+  member!: Member;
+  client!: Client;
+  etcd!: Etcd;
+  redis!: Redis;
+  login: Variables = {};
+
+  async start(flags: string[] = [], main?: string) {
+    this.cluster = await Cluster.start(1, flags, { main });
+    this.member = await this.cluster.leader();
+    this.etcd = new Etcd(this.member.ports.etcd);
+  }
+
+  async connect(login: Variables = {}) {
+    await this.disconnect();
+    this.login = login;
+    const { LOCKSTEP_SECRET: secret, LOCKSTEP_REDIS_PASSWORD: password = secret } = login;
+    const endpoints = this.address('etcd');
+    this.client = await connect({ endpoints, secret, timeout: 60_000, grace: 0 });
+    this.redis = await Redis.open(this.member.ports.redis);
+    if (password) expect(await this.redis.call('AUTH', password)).toBe('OK');
+  }
+
+  address(port: 'etcd' | 'redis' | 'admin') {
+    return `127.0.0.1:${this.member.ports[port]}`;
+  }
+
+  /** The variables for one way of addressing. */
+  at(way: Way): Variables {
+    return {
+      ...(way !== 'etcd' && { LOCKSTEP_REDIS: this.address('redis') }),
+      ...(way !== 'redis' && { LOCKSTEP_ENDPOINTS: this.address('etcd') }),
+      ...this.login,
+    };
+  }
+
+  async admin(...words: string[]) {
+    const run = start(words, { LOCKSTEP_ADMIN: this.address('admin') });
+    expect(await run.exit, run.stdout + run.stderr).toBe(0);
+    return run.stdout;
+  }
+
+  async addTenant(...words: string[]) {
+    return { LOCKSTEP_SECRET: /lst_\w+/.exec(await this.admin('tenant', 'add', ...words))![0] };
+  }
+
+  /** It rises when a client begins to wait, in whichever protocol. */
+  async claims(name: string) {
+    const queue = (await this.redis.call('LOCK', 'QUEUE', name)) as unknown[];
+    return queue.length + (await this.client.list(`${name}/`)).length;
+  }
+
+  /** Starts a contender, and returns once it is in a queue. */
+  async queued<T>(name: string, begin: () => T): Promise<{ waiter: T }> {
+    const before = await this.claims(name);
+    const waiter = begin();
+    await until(async () => (await this.claims(name)) > before, 60_000);
+    return { waiter };
+  }
+
+  async disconnect() {
+    this.redis?.close();
+    await this.client?.close();
+  }
+
+  async stop() {
+    await this.disconnect();
+    this.etcd?.close();
+    await this.cluster?.stop();
+  }
+}
+
+function useSite(flags: string[] = [], login?: (site: Site) => Promise<Variables>): Site {
+  const site = new Site();
+  beforeAll(async () => {
+    await site.start(flags);
+    await site.connect(await login?.(site));
+  });
+  afterAll(() => site.stop());
+  return site;
+}
+
+type Way = 'redis' | 'etcd' | 'both';
+const PORTS = ['redis', 'etcd'] as const;
+
+interface Held {
+  readonly token: number;
+  release(): Promise<unknown>;
+}
+
+/** Resolves when it holds the name. */
+type Holder = (site: Site, name: string) => Promise<Held>;
+
+const command =
+  (verb: string, way: Way, main?: string): Holder =>
+  async (site, name) => {
+    const run = hold(verb, name, site.at(way), main);
+    async function release() {
+      run.child.stdin!.end();
+      expect(await run.exit, run.stderr).toBe(0);
+    }
+    return { token: await run.token(), release };
+  };
+
+const acquire: Holder = async (site, name) => {
+  const redis = await Redis.open(site.member.ports.redis);
+  onTestFinished(() => redis.close());
+  const { LOCKSTEP_SECRET: secret, LOCKSTEP_REDIS_PASSWORD: password = secret } = site.login;
+  if (password) await redis.call('AUTH', password);
+  const token = await redis.call('LOCK', 'ACQUIRE', name, 'worker', 'PX', 300_000, 'BLOCK', 0);
+  return { token: token as number, release: () => redis.call('LOCK', 'RELEASE', name, 'worker') };
+};
+
+const setNx = ({ redis }: Site, name: string) =>
+  redis.call('SET', name, 'poller', 'NX', 'PX', 300_000, 'FENCE') as Promise<number | null>;
+
+const HOLDERS: Record<string, Holder> = {
+  'a library': (site, name) => site.client.lock(name, { ttl: 120_000 }),
+  'LOCK ACQUIRE': acquire,
+  async 'SET NX'(site, name) {
+    let token: number | null = null;
+    await until(async () => {
+      token = await setNx(site, name);
+      return token !== null;
+    }, 60_000);
+    return { token: token!, release: () => site.redis.call('DEL', name) };
+  },
+  async "etcd's Lock service"({ etcd, client }, name) {
+    const lease = await etcd.grant(600);
+    await etcd.call(LOCK.lock, { name: Buffer.from(name), lease });
+    return { token: (await client.leader(name))!.token, release: () => etcd.revoke(lease) };
+  },
+  'the command at the etcd port': command('lock', 'etcd'),
+  ...(PREVIOUS && {
+    "the last release's lock": command('lock', 'both', PREVIOUS),
+    "the last release's elect": command('elect', 'both', PREVIOUS),
+  }),
+};
+
+interface World {
+  readonly what: string;
+  readonly ways: readonly Way[];
+  readonly flags?: string[];
+  readonly login?: (site: Site) => Promise<Variables>;
+  /** Holders that cannot log in. */
+  readonly without?: RegExp;
+  /** It runs while the command waits. */
+  readonly meanwhile?: (site: Site) => Promise<void>;
+}
+
+const WORLDS: readonly World[] = [
+  { what: 'no login', ways: [...PORTS, 'both'] },
+  {
+    what: 'a Redis password',
+    ways: ['redis', 'both'],
+    flags: ['--redis-password', 'sesame'],
+    login: async () => ({ LOCKSTEP_REDIS_PASSWORD: 'sesame' }),
+    without: /at the etcd port/,
+  },
+  { what: 'a tenant', ways: PORTS, login: (site) => site.addTenant('pay'), without: /service/ },
+  {
+    what: 'a tenant with a database',
+    ways: PORTS,
+    login: (site) => site.addTenant('pay', '--redis-database', '3'),
+    without: /service/,
+  },
+  {
+    what: 'a bridge',
+    ways: PORTS,
+    login: (site) => site.admin('bridge', 'add', 'pay/*').then(() => ({})),
+  },
+  {
+    what: 'a member that restarts',
+    ways: PORTS,
+    // Their connections or holds end with the test's clients.
+    without: /library|ACQUIRE|release's elect/,
+    async meanwhile(site) {
+      await site.member.stop();
+      site.member.start();
+      await site.cluster.allHealthy();
+      await site.connect();
+    },
+  },
+];
+
+describe.runIf(isLinux).each(WORLDS)('with $what', ({ ways, flags, login, without, meanwhile }) => {
+  const site = useSite(flags, login);
+  const others = Object.keys(HOLDERS).filter((other) => !without?.test(other));
+  const rows = ways.flatMap((way, row) =>
+    others.map((other, column) => [(row + column) % 2 ? 'elect' : 'lock', way, other] as const),
+  );
+
+  it.each(rows)('`%s` addressed by %s takes turns with %s', async (verb, way, other) => {
+    const name = `pay/${verb}-${way}-${others.indexOf(other)}`;
+    const running = new Set<string>();
+    const tokens: number[] = [];
+    async function turn(who: string, holder: Holder) {
+      const held = await holder(site, name);
+      expect([...running]).toEqual([]);
+      running.add(who);
+      tokens.push(held.token);
+      return () => {
+        running.delete(who);
+        return held.release();
+      };
+    }
+
+    const releaseFirst = await turn('first', HOLDERS[other]!);
+    const { waiter: own } = await site.queued(name, () => turn('own', command(verb, way)));
+    await meanwhile?.(site);
+    await releaseFirst();
+    const releaseOwn = await own;
+
+    const token = tokens[1]!;
+    expect(await site.redis.call('GUARD', name, token, 'SET', `${name}-state`, 'done')).toBe('OK');
+    expect((await site.client.leader(name))?.token).toBe(token);
+    expect(await setNx(site, name)).toBeNull();
+    const next = () => turn('last', HOLDERS[other]!);
+    const { waiter: last } =
+      other === 'SET NX' ? { waiter: next() } : await site.queued(name, next);
+    await releaseOwn();
+    await (await last)();
+    expect(tokens).toEqual([...new Set(tokens)].sort((a, b) => a - b));
+    expect(tokens).toHaveLength(3);
+  });
+});
+
+async function expectRefusal(words: string[], variables: Variables, cause: RegExp) {
+  const run = start([...words, 'echo', 'ran'], variables);
+  expect([await run.exit, run.stdout]).toEqual([1, '']);
+  expect(run.stderr).toMatch(cause);
+}
+
+describe.runIf(isLinux).each(PORTS)('at the %s port, the command refuses to run', (way) => {
+  async function ownSite(flags: string[], main?: string) {
+    const site = new Site();
+    onTestFinished(() => site.stop());
+    await site.start(flags, main);
+    return site;
+  }
+
+  it.runIf(testsWith('redis-server'))('while the member forwards to the old Redis', async () => {
+    const site = await ownSite([]);
+    const port = await freePort();
+    const old = new Server(originalRedis({ port })).start();
+    onTestFinished(() => old.stop());
+    await until(() => accepts(port), 30_000);
+    const words = ['import', 'redis', `127.0.0.1:${port}`, '--forward'];
+    const forward = start(words, { ...site.at('redis'), LOCKSTEP_ADMIN: site.address('admin') });
+    expect(await forward.exit, forward.stderr).toBe(0);
+    await expectRefusal(['lock', 'nightly'], site.at(way), /forwards to another/);
+  });
+
+  it.runIf(PREVIOUS).each([
+    ['at a member of the last release', [], PREVIOUS],
+    ['while the cluster holds the last level', ['--max-feature-level', '11'], undefined],
+  ])('%s, unless a flag names one lock', async (_, flags, main) => {
+    const site = await ownSite(flags, main);
+    await expectRefusal(['elect', 'job'], site.at(way), /feature level 12.*--endpoints.*--redis/);
+    const flag = way === 'etcd' ? '--endpoints' : '--redis';
+    expect(await start(['lock', flag, site.address(way), 'job', 'true'], {}).exit).toBe(0);
+  });
+
+  it('if only the other protocol has a login', async () => {
+    const site = await ownSite(way === 'etcd' ? ['--redis-password', 'sesame'] : []);
+    if (way === 'redis') await enableEtcdLogin(site.etcd);
+    await expectRefusal(['lock', 'job'], site.at(way), /keys need a login of their own/);
+  });
+});
+
+async function enableEtcdLogin(etcd: Etcd) {
+  await etcd.call(AUTH.userAdd, { name: 'root', password: 'sesame' });
+  await etcd.call(AUTH.userGrantRole, { user: 'root', role: 'root' });
+  await etcd.call(AUTH.enable, {});
+}
+
+describe.runIf(isLinux).each(PORTS)('a hold through the %s port', (way) => {
+  const site = useSite();
+  const isFree = async (name: string) =>
+    expect([await site.redis.call('EXISTS', name), await site.claims(name)]).toEqual([0, 0]);
+
+  it('is one hold for `locks`, `history` and `doctor`, and is a waiter before that', async () => {
+    const rows = async () =>
+      (await site.member.locks()).locks.filter(({ name, token }) => name === 'one' && token !== 0);
+    const before = await site.client.lock('one', { ttl: 120_000 });
+    const { waiter: run } = await site.queued('one', () => hold('lock', 'one', site.at(way)));
+    expect(await rows()).toMatchObject([{ door: 'etcd', token: before.token }]);
+    await before.release();
+    const token = await run.token();
+    expect(await rows()).toMatchObject([{ door: 'redis', token }]);
+    const doctor = start(['doctor'], { LOCKSTEP_ADMIN: site.address('admin') });
+    await doctor.exit;
+    expect(doctor.stdout).not.toContain("'one'");
+    run.child.stdin!.end();
+    await run.exit;
+    const { holds } = JSON.parse(await site.admin('history', 'one', '--json'));
+    expect(holds).toMatchObject([
+      { token: before.token, end: { kind: 'released' } },
+      { token, end: { kind: 'released' } },
+    ]);
+  });
+
+  it.each<[string, (name: string, token: number) => Promise<unknown>]>([
+    ['DEL', (name) => site.redis.call('DEL', name)],
+    ['FLUSHALL', () => site.redis.call('FLUSHALL')],
+    [
+      'a deletion in etcd',
+      async (name) => site.client.delete((await site.client.list(`${name}/`))[0]!.key),
+    ],
+    ['`unlock`', (name, token) => site.admin('unlock', '--token', `${token}`, name)],
+  ])('ends in both protocols at once by %s', async (what, end) => {
+    const run = hold('lock', what, site.at(way), MAIN, '10s');
+    await end(what, await run.token());
+    await isFree(what);
+    expect(await run.exit).toBe(76);
+  });
+
+  it('passes from a killed holder to a waiter when its time is over', async () => {
+    const dead = hold('elect', 'killed', site.at(way), MAIN, '5s');
+    const token = await dead.token();
+    const { waiter } = await site.queued('killed', () => hold('elect', 'killed', site.at(way)));
+    dead.child.kill('SIGKILL');
+    expect(await waiter.token()).toBeGreaterThan(token);
+    expect(await site.claims('killed')).toBe(1);
+  });
+
+  it('shows its value to observers, and steps down on request', async () => {
+    const run = hold('elect --once --value é', 'leader', site.at(way));
+    const token = await run.token();
+    expect(await site.client.requestStepDown('leader')).toEqual({ value: 'é', token });
+    expect(await run.exit).toBe(76);
+    await isFree('leader');
+  });
+
+  it('does not wait for a nested lock, and does not hold up the lock above it', async () => {
+    await hold('lock', 'outer/inner', site.at(way)).token();
+    await (await site.client.lock('outer', { wait: 0 })).release();
+    expect(await start(['lock', '--wait', '1ms', 'outer', 'true'], site.at(way)).exit).toBe(0);
+  });
+
+  it.each(['a library', 'SET NX'])(
+    'leaves nothing when --wait runs out behind %s',
+    async (other) => {
+      const held = await HOLDERS[other]!(site, other);
+      expect(await start(['lock', '--wait', '300ms', other, 'true'], site.at(way)).exit).toBe(75);
+      await held.release();
+      await isFree(other);
+    },
+  );
+
+  it.each([
+    ['deploy', 'version'],
+    ['reports', '20270108'],
+    ['traces', '694d77aa9e38260f-1'],
+  ])('names the etcd key %s/%s, for which it would wait for ever', async (name, key) => {
+    await site.client.put(`${name}/${key}`, '5');
+    await expectRefusal(['elect', name], site.at(way), new RegExp(`${name}/${key}.* no lease`));
+    expect(await site.redis.call('EXISTS', name)).toBe(0);
+  });
+
+  it('names a Redis key with data, also when that replaces the leader', async () => {
+    const cause = /the redis key 'mailer' has data/;
+    const leader = hold('elect', 'mailer', site.at(way), MAIN, '10s');
+    await leader.token();
+    const { waiter } = await site.queued('mailer', () => hold('elect', 'mailer', site.at(way)));
+    await site.redis.call('SET', 'mailer', 'cursor=7');
+    for (const run of [leader, waiter])
+      expect([await run.exit, run.stderr]).toEqual([1, expect.stringMatching(cause)]);
+    expect([waiter.stdout, await site.redis.call('GET', 'mailer')]).toEqual(['', 'cursor=7']);
+  });
+
+  it('takes only the lock that a flag names', async () => {
+    const [flag, other] = way === 'etcd' ? ['--endpoints', 'SET NX'] : ['--redis', 'a library'];
+    await HOLDERS[other]!(site, 'flagged');
+    const words = ['lock', flag, site.address(way), 'flagged', 'true'];
+    expect(await start(words, site.at('both')).exit).toBe(0);
+  });
+
+  it('works behind a proxy', async () => {
+    const relay = await Relay.to(site.member.ports[way]);
+    onTestFinished(() => relay.close());
+    const [variable] = Object.keys(site.at(way));
+    const token = await hold('lock', 'proxied', { [variable!]: relay.address }).token();
+    expect((await site.client.leader('proxied'))?.token).toBe(token);
+  });
+});
+
+describe.runIf(isLinux)('a name that the two protocols do not share', () => {
+  const site = useSite();
+
+  it("has the bridge's tokens if its etcd place is elsewhere", async () => {
+    await site.admin('bridge', 'add', 'job', '--etcd', 'election/job');
+    const first = await acquire(site, 'job');
+    const { waiter: own } = await site.queued('job', () => command('lock', 'redis')(site, 'job'));
+    const { waiter: last } = await site.queued('election/job', () =>
+      site.client.lock('election/job'),
+    );
+    await first.release();
+    const { token, release } = await own;
+    expect(await site.client.tryLock('job')).toBeNull();
+    await release();
+    expect([first.token < token, token < (await last).token]).toEqual([true, true]);
+    await expectRefusal(['lock', 'job'], site.at('etcd'), /belongs to the bridged lock 'job'/);
+  });
+
+  it('is refused where a bridge would be left out', async () => {
+    await site.admin('bridge', 'add', 'far', '--redis', 'near');
+    await expectRefusal(['lock', 'far'], site.at('redis'), /belongs to the bridged lock 'far'/);
+    await expectRefusal(['lock', 'far/below'], site.at('etcd'), /the bridged lock 'far'/);
+  });
+
+  it.each([
+    ['pay:job', 'redis', ['pay']],
+    ['nightly', 'redis', ['shop', '--redis-database', '3']],
+  ] as const)('is taken where the tenant owns it: %s', async (name, way, words) => {
+    const login = await site.addTenant(...words);
+    await hold('lock', name, { ...site.at(way), ...login }).token();
+    expect(await site.client.leader(name)).toBeNull();
+  });
+
+  it('is reported while the command waits for a leased key that may be data', async () => {
+    const lease = await site.etcd.grant(600);
+    await site.etcd.put('web/10.0.0.7', 'up', undefined, lease);
+    const run = hold('lock', 'web', site.at('redis'));
+    await expect.poll(() => run.stderr).toContain("waiting for the etcd key 'web/10.0.0.7'");
+    await site.etcd.revoke(lease);
+    await run.token();
+  });
+
+  it("is found by `doctor` if etcd's own clients wait for data", async () => {
+    await site.client.put('stock/books', '41');
+    await site.etcd.call(LEASE.grant, { ID: 42n, TTL: 600 });
+    await site.etcd.put('stock/2a', '', undefined, 42n);
+    const doctor = start(['doctor'], { LOCKSTEP_ADMIN: site.address('admin') });
+    await doctor.exit;
+    expect(doctor.stdout).toMatch(/lock 'stock' wait for the key\s+'stock\/books'/);
+  });
+});
+
+describe.runIf(isLinux)('--wait', () => {
+  const site = useSite();
+  const lockAt = (endpoints: string, name: string, ...flags: string[]) =>
+    start(['lock', ...flags, name, 'true'], { LOCKSTEP_ENDPOINTS: endpoints });
+
+  it('ends the wait for a frozen member', async () => {
+    site.member.signal('SIGSTOP');
+    onTestFinished(() => site.member.signal('SIGCONT'));
+    const run = start(['lock', '--wait', '100ms', 'frozen', 'true'], site.at('redis'));
+    expect(await run.exit).toBe(75);
+    expect(run.stderr).toMatch(/could not be acquired.*no answer/);
+  });
+
+  async function silentAddress() {
+    const relay = await Relay.open((socket) => socket.resume());
+    onTestFinished(() => relay.close());
+    return relay.address;
+  }
+
+  it.each([
+    ['closed', closedAddress],
+    ['silent', silentAddress],
+  ])("ends at a %s etcd port, before the client's own limit", async (name, open) => {
+    const address = await open();
+    const run = lockAt(address, name, '--wait', '1s');
+    expect(await run.exit).toBe(1);
+    expect(run.stderr).toContain(`no etcd address answered within --wait: ${address}: `);
+    expect(run.stderr).not.toContain('10000 ms');
+  });
+
+  it('gives each etcd address a try, however short it is', async () => {
+    const endpoints = `${await closedAddress()},${site.address('etcd')}`;
+    expect(await lockAt(endpoints, 'second', '--wait', '1ms').exit).toBe(0);
+  });
+
+  it.each([[[]], [['--wait', '1h']]])('lasts through an outage of etcd with %j', async (flags) => {
+    let refusals = 3;
+    const relay = await Relay.open((socket, self) =>
+      refusals-- > 0 ? socket.destroy() : splice(socket, self.connect(site.member.ports.etcd)),
+    );
+    onTestFinished(() => relay.close());
+    expect(await lockAt(relay.address, 'outage', ...flags).exit).toBe(0);
+  });
+
+  it('ends if the etcd port closes while the command is in the queue', async () => {
+    await site.client.lock('queued', { ttl: 120_000 });
+    // A waiter names the holder's key when it begins to watch it.
+    const holder = (await site.client.list('queued/'))[0]!.key;
+    const relay = await Relay.open((socket, self) => {
+      socket.on('data', (bytes) => bytes.includes(holder) && self.close());
+      splice(socket, self.connect(site.member.ports.etcd));
+    });
+    onTestFinished(() => relay.close());
+    const run = lockAt(relay.address, 'queued', '--wait', '2s');
+    expect(await run.exit).toBe(75);
+    expect(run.stderr).not.toContain('10000 ms');
+  });
+});
