@@ -27,6 +27,8 @@ export const TYPED = ({ at, port }: Terminal): string[] => [
   `redis-cli -p ${port(PLAIN.redis)} SET jobs/report me NX PX 5000 FENCE`,
   `redis-cli -p ${port(PLAIN.redis)} SET order:7 me NX PX 30000 FENCE`,
   `redis-cli -p ${port(PLAIN.redis)} LOCK INFO order:7`,
+  'lockstep console',
+  `${ADMIN} lockstep console`,
   'lockstep history',
   'lockstep jobs',
   'lockstep groups',

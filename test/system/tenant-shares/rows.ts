@@ -3,6 +3,7 @@ import { once } from 'node:events';
 import { expect, onTestFinished } from 'vitest';
 import { WatchCreateRequest, WatchRequest } from '../../../packages/adapter-etcd/src/gen/rpc.ts';
 import type { TenantLimits } from '../../../packages/admin/src/tenants/api.ts';
+import { askAsAdmin } from '../../support/as-admin.ts';
 import { PROTOCOLS, type Protocol } from '../../support/tenant-clients.ts';
 import { addTenant, changeTenant } from '../../support/tenants.ts';
 import { body, Op } from '../../support/zookeeper.ts';
@@ -104,7 +105,9 @@ export const ROWS: Readonly<Record<string, Row>> = {
     connectionsMax: 20,
     async exhaust(tenant) {
       const leases = async (): Promise<number> => {
-        const listed = await fetch(`http://127.0.0.1:${tenant.ports.admin}/api/leases?limit=1000`);
+        const listed = await askAsAdmin(
+          `http://127.0.0.1:${tenant.ports.admin}/api/leases?limit=1000`,
+        );
         return (await listed.json()).leases.length;
       };
       const before = await leases();
