@@ -1,10 +1,9 @@
 import { execFile } from 'node:child_process';
 import { mkdtempSync, rmSync } from 'node:fs';
-import { get } from 'node:http';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { json } from 'node:stream/consumers';
 import type { BackupReport } from '../../packages/admin/src/api.ts';
+import { askAsAdmin } from './as-admin.ts';
 import { Cluster, MAIN, type Member, type Surroundings } from './cluster.ts';
 import { memberEnvironment } from './processes.ts';
 import { Redis } from './redis.ts';
@@ -24,12 +23,8 @@ export function command(
 }
 
 /** On a new connection: the member closes an idle one, also while this process stalls. */
-export const reportOf = ({ ports }: Member): Promise<BackupReport> =>
-  new Promise((resolve, reject) => {
-    get(`http://127.0.0.1:${ports.admin}/api/backup`, { agent: false }, (answer) =>
-      resolve(json(answer) as Promise<BackupReport>),
-    ).once('error', reject);
-  });
+export const reportOf = async ({ ports }: Member): Promise<BackupReport> =>
+  (await askAsAdmin(`http://127.0.0.1:${ports.admin}/api/backup`)).json();
 
 export async function reported(
   member: Member,
