@@ -1,6 +1,8 @@
 // In a protected cluster, only a caller that can read the member's secret administers.
 import { execFile } from 'node:child_process';
+import { once } from 'node:events';
 import { writeFileSync } from 'node:fs';
+import { get } from 'node:http';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
 import { Cluster, MAIN, Member } from '../support/cluster.ts';
@@ -64,6 +66,16 @@ it("gives a proxy of the member's own user no rights, and no answer to pass on",
   });
   expect(sent).toContain('GET /');
   expect(sent).not.toMatch(/authorization/i);
+});
+
+it("does not show the secret's directory under a foreign host name", async () => {
+  const challengeFor = async (host: string): Promise<unknown> => {
+    const url = `http://127.0.0.1:${member.ports.admin}/locks`;
+    const [response] = await once(get(url, { headers: { host }, agent: false }), 'response');
+    return response.resume().headers['lockstep-challenge'];
+  };
+  expect(await challengeFor('localhost')).toBeDefined();
+  expect(await challengeFor('rebound.test')).toBeUndefined();
 });
 
 it('prints a link that logs in to the console once, at that member', async () => {

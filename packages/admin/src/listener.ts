@@ -139,7 +139,8 @@ function answer(
   const reply = (status: number, body: object): void => send(response, status, body);
   const refusal = refusalOf(request, path, options, callers.gate.requiresLogin);
   if (refusal !== undefined) {
-    offerLocalLogin(response);
+    // The challenge names a directory, which a page must not learn by DNS rebinding.
+    if (refusal[0] === 403) offerLocalLogin(response);
     reply(...refusal);
     return;
   }

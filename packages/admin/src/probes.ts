@@ -113,7 +113,7 @@ export function serveStartupProbes(
       const { route } = waiting;
       const rules = { ...waiting, credentials, guarded: () => true };
       const refusal = refusalOf(request, route.path, rules);
-      if (refusal) {
+      if (refusal?.[0] === 403) {
         // The data directory may have been mounted since the last request.
         waiting.localSecret?.write();
         offerLocalLogin(response);
