@@ -276,6 +276,32 @@ describe.runIf(isLinux).each(WORLDS)('with $what', ({ ways, flags, login, withou
   });
 });
 
+it.runIf(isLinux).each(PORTS)(
+  'keeps a hold and its waiter at %s ports through a failover',
+  async (way) => {
+    const site = new Site();
+    onTestFinished(() => site.stop());
+    site.cluster = await Cluster.start(3);
+    const leader = await site.cluster.leader();
+    site.member = await site.cluster.follower();
+    await site.connect();
+    const [variable] = Object.keys(site.at(way));
+    const addresses = [leader, site.member].map(({ ports }) => `127.0.0.1:${ports[way]}`);
+    const elect = () => hold('elect', 'failover', { [variable!]: addresses.join(',') });
+    const first = elect();
+    const token = await first.token();
+    const { waiter } = await site.queued('failover', elect);
+    await leader.stop();
+    leader.start();
+    await site.cluster.allHealthy();
+    expect([await site.redis.call('FENCE', 'failover'), waiter.stdout]).toEqual([token, '']);
+    first.child.stdin!.end();
+    expect(await first.exit).toBe(0);
+    expect(await waiter.token()).toBeGreaterThan(token);
+    expect(new Set(await site.cluster.stateHashes()).size).toBe(1);
+  },
+);
+
 async function expectRefusal(words: string[], variables: Variables, cause: RegExp) {
   const run = start([...words, 'echo', 'ran'], variables);
   expect([await run.exit, run.stdout]).toEqual([1, '']);
@@ -336,6 +362,7 @@ describe.runIf(isLinux).each(PORTS)('a hold through the %s port', (way) => {
     const before = await site.client.lock('one', { ttl: 120_000 });
     const { waiter: run } = await site.queued('one', () => hold('lock', 'one', site.at(way)));
     expect(await rows()).toMatchObject([{ door: 'etcd', token: before.token }]);
+    expect(await site.admin('inspect', 'one')).not.toContain('lockstep del');
     await before.release();
     const token = await run.token();
     expect(await rows()).toMatchObject([{ door: 'redis', token }]);
@@ -349,6 +376,18 @@ describe.runIf(isLinux).each(PORTS)('a hold through the %s port', (way) => {
       { token: before.token, end: { kind: 'released' } },
       { token, end: { kind: 'released' } },
     ]);
+  });
+
+  it('shows its own client as the holder after a wait, and not the one that released', async () => {
+    const before = await acquire(site, 'author');
+    const { waiter } = await site.queued('author', () => hold('lock', 'author', site.at(way)));
+    await site.redis.call('CLIENT', 'SETNAME', 'releaser');
+    await site.redis.call('DEL', 'author');
+    expect(await waiter.token()).toBeGreaterThan(before.token);
+    const { locks } = JSON.parse(await site.admin('inspect', 'author', '--json'));
+    const { client } = locks.flatMap(({ holders }: { holders: object[] }) => holders)[0];
+    expect(client.protocol).toBe(way);
+    expect(client.name).not.toBe('releaser');
   });
 
   it.each<[string, (name: string, token: number) => Promise<unknown>]>([

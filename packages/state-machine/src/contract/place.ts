@@ -223,6 +223,8 @@ export interface JointKey {
   /** The `meta` of the lock note, for a hold with this value. */
   metaOf(value: ByteString): Uint8Array;
   queueMax(reader: StateReader): number;
+  /** A client of the queue place has begun to wait for this key. */
+  queued(tx: Transaction, key: ByteString, owner: ByteString): void;
 }
 
 /** The queue place's part in joint holds. At most one kind of place has it. */

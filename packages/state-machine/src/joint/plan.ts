@@ -89,7 +89,8 @@ export function acquireAtQueue(
   // The caller lacks its record in the queue, so this hold has the lease of an earlier attempt.
   const record = tx.get(keyspace, name);
   if (record && keyspace.lock!.ownerOf(record.value) === owner) return { kind: 'held', record };
-  return acquireLock(tx, keyspace, name, {
+  const waiters = tx.waiterCount(keyspace, name);
+  const outcome = acquireLock(tx, keyspace, name, {
     owner,
     ttlMs: 0,
     lease: NO_LEASE,
@@ -97,4 +98,6 @@ export function acquireAtQueue(
     joint: claim,
     wait: { deadline: tx.time + WAIT_MS, queueMax: joint!.queueMax(tx) },
   });
+  if (tx.waiterCount(keyspace, name) > waiters) joint!.queued(tx, name, owner);
+  return outcome;
 }

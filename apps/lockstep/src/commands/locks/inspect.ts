@@ -31,7 +31,10 @@ export async function inspectLock(
   const locks = details.filter(
     ({ holders, waiters, history }) => holders.length + waiters + history.length > 0,
   );
-  const held = locks.filter(({ holders }) => holders.length > 0).map(({ protocol }) => protocol);
+  // A joint hold has its Redis key while it still waits in etcd's queue.
+  const held = locks
+    .filter(({ holders, waiters, blockedBy }) => holders.length > 0 || (waiters > 0 && !blockedBy))
+    .map(({ protocol }) => protocol);
   const isUnheld = (protocol: string): boolean =>
     protocols.includes(protocol) && !held.includes(protocol);
   const keys = await findPlainKeys(addresses, name, isUnheld);

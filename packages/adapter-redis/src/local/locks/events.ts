@@ -148,7 +148,9 @@ export class LockEvents {
       if (note.holds === 0) this.#observer.changed(key);
       else if (jointHoldAt(this.#state, event.keyspace, event.key)?.blocker()) {
         this.#behind.set(key, transaction.time - waitedMs(transaction, at));
-        this.#observer.queued(key, textOf(record!), note.token);
+        // A waiter was reported when it queued, and this transaction is another client's.
+        if (transaction.events[at + 1]?.kind === 'waiter') this.#observer.changed(key);
+        else this.#observer.queued(key, textOf(record!), note.token);
       } else {
         const { meta, client } = decodeLockDetails(note.meta);
         const waited = waitedMs(transaction, at);

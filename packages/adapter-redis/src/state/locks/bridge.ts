@@ -8,7 +8,7 @@ import { DATABASES } from '../keyspace-numbers.ts';
 import { keyspaceOf, lockQueueMax } from '../keyspaces.ts';
 import { delayOf, lockDelay } from '../lock-delay.ts';
 import { encodeLockDetails } from '../lock-session.ts';
-import { type MessageEvent, REDIS_PROTOCOL } from '../notification.ts';
+import { type MessageEvent, type QueuedEvent, REDIS_PROTOCOL } from '../notification.ts';
 import { type SubscriptionKind, subscriptionsOf } from '../subscription-table.ts';
 import { type RedisValue, stringValue } from '../value.ts';
 import { redisAddress } from './bridge-address.ts';
@@ -117,6 +117,8 @@ function placeOf(db: number): KeyPlace {
         reader.lockNote(keyspace, key) === undefined,
       metaOf: (meta) => encodeLockDetails({ meta, client: undefined }),
       queueMax: (reader) => reader.option(lockQueueMax),
+      queued: (tx, key, owner) =>
+        tx.emit(REDIS_PROTOCOL, { kind: 'queued', db, key, owner } satisfies QueuedEvent),
     },
     unserved: unservedIn(keyspace, placeName(db)),
     isAwaited(reader, key) {

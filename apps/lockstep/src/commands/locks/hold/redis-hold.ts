@@ -80,13 +80,14 @@ export async function awaitTurn(
   } finally {
     if (!isFirst) await hold.release();
   }
-  if (value !== undefined) void followStepDown(hold).catch(() => undefined);
+  if (value !== undefined) void followStepDown(hold);
   return hold;
 }
 
 async function followStepDown({ lease, lose, signal }: RedisHold): Promise<void> {
   while (!lease.isClosed && !signal.aborted) {
-    const [state] = await lease.turn();
+    // A refused login may succeed again, as after a tenant's secret was replaced.
+    const [state] = await lease.turn().catch(() => []);
     if (state === 'step-down') lose(state, 'its holder was asked to step down');
     await sleep(STEP_DOWN_CHECK_MS);
   }
