@@ -121,11 +121,12 @@ export function portRefusal(
   const hasOwnLogin = cluster.logins.includes(port.protocol);
   if (hasOwnLogin && !cluster.guests?.includes(port.protocol)) return undefined;
   if (caller.hasCertificate || caller.isNamedAdministrator) return undefined;
-  // A protocol's own ACLs do not close its port, which is there to apply them.
-  const others = { ...cluster, acls: cluster.acls.filter((name) => name !== port.protocol) };
-  if (!port.isNamed && !hasOwnLogin && isProtected(others)) {
+  // Any ZooKeeper client can set an ACL, which must not cut off the other protocols' clients.
+  // Only a member receives all data, whatever its ACLs say.
+  const isPeer = port.protocol === 'peer';
+  if (!port.isNamed && !hasOwnLogin && (isPeer ? isProtected(cluster) : hasLogin(cluster))) {
     return (
-      `the cluster is protected by a login or a znode ACL, but the ${port.name} port has no ` +
+      `the cluster is protected by a login${isPeer ? ' or a znode ACL' : ''}, but the ${port.name} port has no ` +
       `login and no setting names it; to serve any client there, set --listen-${port.name}`
     );
   }

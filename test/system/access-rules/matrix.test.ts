@@ -295,17 +295,24 @@ describe.runIf(hasMachines)('a refusal', { timeout: 240_000 }, () => {
         await expect.poll(() => seen.text, { timeout: 60_000 }).toMatch(/PONG|200 OK/);
         return { socket, seen };
       }
-      const strangers = [
+      const atRedis = [
         await opened(REMOTE, 'redis', 'PING\r\n'),
         await opened(NOBODY, 'redis', 'PING\r\n'),
-        await opened(NOBODY, 'admin', watch),
         await opened(ROOT, 'redis', 'PING\r\n'),
-        await opened(ROOT, 'admin', watch),
       ];
+      const atAdmin = [await opened(NOBODY, 'admin', watch), await opened(ROOT, 'admin', watch)];
       await WAYS[way]!.enable!(asRoot, lockstep);
+      // Any ZooKeeper client can set an ACL, so that must not cut off Redis's clients.
+      const kept = way === 'a znode ACL' ? atRedis : [];
       await expect
-        .poll(() => strangers.filter(({ seen }) => !seen.isClosed), { timeout: 60_000 })
-        .toEqual([]);
+        .poll(() => [...atRedis, ...atAdmin].filter(({ seen }) => !seen.isClosed), {
+          timeout: 60_000,
+        })
+        .toEqual(kept);
+      for (const { socket, seen } of kept) {
+        socket.write('ECHO served\r\n');
+        await expect.poll(() => seen.text, { timeout: 60_000 }).toContain('served');
+      }
     },
   );
 });

@@ -58,8 +58,7 @@ export function isServed(
     return false;
   // Rule 2
   if (!isCertified) {
-    const isForOthers =
-      port.protocol === 'zookeeper' ? hasLogin(protection) : isProtected(protection);
+    const isForOthers = port.protocol === 'peer' ? isProtected(protection) : hasLogin(protection);
     if (isForOthers && port.hasDefault && !layout.namesPorts) return false;
     if (port.protocol === 'redis' && layout.protectedMode && caller.where === 'remote')
       return false;

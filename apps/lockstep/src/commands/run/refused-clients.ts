@@ -30,6 +30,7 @@ const CERTIFIED: Caller = { ...REMOTE, hasCertificate: true };
 
 const OTHER_MACHINES = 'Clients on other machines';
 const LOCAL_PROGRAMS = "Local programs other than `lockstep` as root or as the member's user";
+const IF_LOGIN = "Once a protocol has a login, such as etcd's authentication";
 const IF_PROTECTED = 'Once a protocol has a login or a znode has an ACL';
 
 /**
@@ -46,16 +47,19 @@ export function refusedClients(read: ServeSettings, hasToken: boolean): string[]
   };
   const now = clusterAccessOf(given);
   const later = { ...now, logins: [...now.logins, 'another protocol'] };
-  const under = (list: (cluster: ClusterAccess) => string[]): string[] => {
+  const under = (condition: string, list: (cluster: ClusterAccess) => string[]): string[] => {
     const certain = list(now);
     const possible = list(later).filter((line) => !certain.includes(line));
     const lower = (line: string): string => line[0]!.toLowerCase() + line.slice(1);
-    return [...certain, ...possible.map((line) => `${IF_PROTECTED}: ${lower(line)}`)];
+    return [...certain, ...possible.map((line) => `${condition}: ${lower(line)}`)];
   };
   const ports = portAccessOf(given);
+  const peer = ports.filter(({ protocol }) => protocol === 'peer');
+  const clients = ports.filter((port) => !peer.includes(port));
   return [
-    ...under((cluster) => onDataPorts(given, ports, cluster)),
-    ...under((cluster) => fromAdministration(given, cluster)),
+    ...under(IF_LOGIN, (cluster) => onDataPorts(given, clients, cluster)),
+    ...under(IF_PROTECTED, (cluster) => onDataPorts(given, peer, cluster)),
+    ...under(IF_PROTECTED, (cluster) => fromAdministration(given, cluster)),
     ...fourLetterWords(given),
   ];
 }
