@@ -108,6 +108,16 @@ export function mayReadAllOf(
   });
 }
 
+/**
+ * Whether a client of another protocol's port may take a lock in this protocol too, for a joint
+ * hold. It may unless this protocol asks for a login or a certificate that it has not given.
+ */
+export function mayJoinLockOf(cluster: ClusterAccess, protocol: string, caller: Caller): boolean {
+  if (isAdministrator(cluster, caller)) return true;
+  if (cluster.requiresCertificates && !caller.hasCertificate) return false;
+  return !cluster.logins.includes(protocol);
+}
+
 /** Whether the admin port shows data to callers that are neither administrators nor tenants. */
 export const isAdminDataOpen = (cluster: ClusterAccess, openAdmin: boolean): boolean =>
   openAdmin && !isProtected(cluster);

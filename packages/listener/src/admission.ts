@@ -6,6 +6,7 @@ import { unmappedIp } from '@lockstep/model';
 import {
   type ClusterAccess,
   isAdministrator,
+  mayJoinLockOf,
   mayReadAllOf,
   type PortAccess,
   portRefusal,
@@ -102,3 +103,7 @@ export function mayReadProtocol(socket: Socket, protocol: string): boolean {
   const ports = [...(policy?.ports.values() ?? [])];
   return mayReadAllOf(clusterAccess(), protocol, callerOn(socket), host, ports);
 }
+
+/** Whether a client of another protocol's port may take a lock in this protocol too. */
+export const mayLockIn = (socket: Socket, protocol: string): boolean =>
+  mayJoinLockOf(clusterAccess(), protocol, callerOn(socket));

@@ -17,6 +17,7 @@ export {
   clusterAccess,
   enforceAccess,
   isTrustedSocket,
+  mayLockIn,
   mayReadProtocol,
   observeAccess,
   reviewAccess,
@@ -57,7 +58,6 @@ export { type BudgetHolder, MemoryBudget } from './memory-budget.ts';
 export { connectionStarterOf } from './node-internals.ts';
 export { openFiles, openFilesMax } from './open-files.ts';
 export { holdBody, holdRequest, httpBytesOf, openResponsesOf } from './open-requests.ts';
-export { mayLockIn } from './other-protocol.ts';
 export { RefusalLog } from './refusal-log.ts';
 export { refuseInTurn } from './refuse-in-turn.ts';
 export { Reloaded, type Secrets } from './reloaded.ts';
