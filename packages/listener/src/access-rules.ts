@@ -1,5 +1,5 @@
 // Who is served, and who administers, on every port of a member. This file only decides.
-// `trust.ts` and `admission.ts` find the facts and apply the decisions.
+// `trust.ts` and `enforcement.ts` find the facts and apply the decisions.
 //
 // Example: a member runs with the image's settings and a Redis password. The etcd port has no login
 // and no setting names it, so it serves nobody. With `--listen-etcd` it serves everyone, but its
@@ -136,8 +136,9 @@ export function portRefusal(
   const isPeer = port.protocol === 'peer';
   if (!port.isNamed && !hasOwnLogin && (isPeer ? isProtected(cluster) : hasLogin(cluster))) {
     return (
-      `the cluster is protected by a login${isPeer ? ' or a znode ACL' : ''}, but the ${port.name} port has no ` +
-      `login and no setting names it; to serve any client there, set --listen-${port.name}`
+      `the cluster is protected by a login${isPeer ? ' or a znode ACL' : ''}, but the ` +
+      `${port.name} port has no login and no setting names it; ` +
+      `to serve any client there, set --listen-${port.name}`
     );
   }
   if (caller.isLocal || port.remoteNeeds === undefined) return undefined;

@@ -12,6 +12,14 @@ export {
   portRefusal,
   restrictsAdministration,
 } from './access-rules.ts';
+export { type AdministrativeAct, type Audit, protocolCaller } from './audit.ts';
+export { Backlogs, type Consumer } from './backlogs.ts';
+export { commonNameOf, distinguishedNameOf } from './certificate-name.ts';
+export { allows, clientUsageFault, namesAnyHost, namesHost } from './chain.ts';
+export { clientPlaces, limitClients, whenFilesRunShort } from './client-files.ts';
+export { type CredentialOptions, Credentials } from './credentials.ts';
+export { certificateFields, type Element as DerElement, elementsOf } from './der.ts';
+export { dismissCrowd, onDismissal } from './dismissals.ts';
 export {
   admit,
   clusterAccess,
@@ -21,15 +29,7 @@ export {
   mayReadProtocol,
   observeAccess,
   reviewAccess,
-} from './admission.ts';
-export { type AdministrativeAct, type Audit, protocolCaller } from './audit.ts';
-export { Backlogs, type Consumer } from './backlogs.ts';
-export { commonNameOf, distinguishedNameOf } from './certificate-name.ts';
-export { allows, clientUsageFault, namesAnyHost, namesHost } from './chain.ts';
-export { clientPlaces, limitClients, whenFilesRunShort } from './client-files.ts';
-export { type CredentialOptions, Credentials } from './credentials.ts';
-export { certificateFields, type Element as DerElement, elementsOf } from './der.ts';
-export { dismissCrowd, onDismissal } from './dismissals.ts';
+} from './enforcement.ts';
 export { pauseFirmly } from './firm-pause.ts';
 export { observeTakenAddresses } from './further-addresses.ts';
 export { isMeant } from './host-name.ts';

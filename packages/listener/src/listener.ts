@@ -1,9 +1,9 @@
 import { type AddressInfo, createServer, type Server, type Socket } from 'node:net';
 import { createServer as createTlsServer } from 'node:tls';
 import { invariant, LockstepError } from '@lockstep/model';
-import { admit } from './admission.ts';
 import { limitClients, type WhenFull } from './client-files.ts';
 import type { Credentials } from './credentials.ts';
+import { admit } from './enforcement.ts';
 import { pauseFirmly } from './firm-pause.ts';
 import { acceptFor, expectedHostsOf, reportTakenAddress } from './further-addresses.ts';
 import type { OnHandshake } from './handshakes.ts';

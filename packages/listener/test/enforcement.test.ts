@@ -1,6 +1,6 @@
 import { Socket } from 'node:net';
 import { afterAll, expect, it } from 'vitest';
-import { admit, enforceAccess, reviewAccess } from '../src/admission.ts';
+import { admit, enforceAccess, reviewAccess } from '../src/enforcement.ts';
 
 const logged: string[] = [];
 const logins: string[] = [];
