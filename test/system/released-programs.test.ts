@@ -69,7 +69,9 @@ describe.skipIf(previous.missing !== undefined)(`the manual of ${PREVIOUS}`, () 
     const declarations = source.matchAll(/^export (?:async |abstract )?\w+\*? (\w+)/gm);
     const declared = new Set([...declarations].map(([, word]) => word));
     const code = pagesOf(library).flatMap((page) => read(page).match(/```.*?```|`[^`]*`/gs) ?? []);
-    const words = [...new Set(code.join().match(/\w+/g))].filter((word) => declared.has(word));
+    // In `replica.readIndex`, the name is a method's.
+    const names = code.join().match(/(?<!\w|\w\.)\w+/g);
+    const words = [...new Set(names)].filter((word) => declared.has(word));
     return Object.entries<{ default: string }>(exports)
       .filter(([path]) => !path.startsWith('./internal'))
       .flatMap(([path, files]) => {
