@@ -3,7 +3,7 @@ import { defineConfig, type TestUserConfig } from 'vitest/config';
 import { failureReporter } from './scripts/nx/failures.js';
 import { fromBuild } from './test/support/from-build.ts';
 import { SpreadingSequencer } from './test/support/sequencer.ts';
-import { filesOf } from './test/support/suites.ts';
+import { filesOf, TAGS } from './test/support/tags.js';
 import { WORKER_FLAGS } from './test/support/v8-flags.ts';
 
 const isOneProject = process.argv.filter((word) => word.startsWith('--project')).length === 1;
@@ -72,7 +72,8 @@ delete process.env.LOCKSTEP_TEST_EXCEPT;
 /** A project's name, and its files in this mode. */
 const named = (name: string, mode: string): TestUserConfig => ({
   name,
-  include: filesOf(name, mode),
+  include: filesOf(mode).flatMap(({ file, project }) => (project === name ? file : [])),
+  tags: Object.entries(TAGS).map(([name, description]) => ({ name, description })),
   exclude: LEFT_OUT.map((root) => `${root}/**`),
 });
 

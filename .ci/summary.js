@@ -32,7 +32,7 @@ const passed = tests.filter(({ status }) => status === 'passed');
 const skipped = tests.filter(({ status }) => status !== 'passed' && status !== 'failed');
 
 for (const { fullName } of skipped.filter(({ part }) => part.startsWith('quick'))) {
-  failures.push(`npm test must skip nothing (see test/support/quick.js), but skipped: ${fullName}`);
+  failures.push(`npm test must skip nothing (see test/support/tags.js), but skipped: ${fullName}`);
 }
 
 function printHighest(title, rows) {

@@ -1,3 +1,5 @@
+// @module-tag release
+
 // Instances of examples/bank make random transfers while members and instances fail. A transfer
 // writes balances that it read in an earlier transaction, so an unfenced overlap would lose money.
 import type { ChildProcess } from 'node:child_process';

@@ -1,3 +1,6 @@
+// @module-tag search
+// @module-tag long
+
 import { expect, it, onTestFinished } from 'vitest';
 import { ALL_PROGRAMS, Fleet } from '../interop/bridge/fleet.ts';
 import { violationsOf } from '../interop/bridge/judge.ts';

@@ -1,3 +1,6 @@
+// @module-tag release
+// @module-tag long
+
 import { describe, expect, it } from 'vitest';
 import { PREVIOUS, previousBuild } from '../support/previous-build.ts';
 import { isLong } from '../support/rounds.ts';

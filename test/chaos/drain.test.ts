@@ -1,3 +1,6 @@
+// @module-tag release
+// @module-tag timed
+
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { Cluster, type Member } from '../support/cluster.ts';
 import { reportFigure } from '../support/figures.ts';

@@ -1,3 +1,5 @@
+// @module-tag release
+
 import { connect, type Socket } from 'node:net';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { Cluster, type Member } from '../support/cluster.ts';

@@ -1,3 +1,6 @@
+// @module-tag release
+// @module-tag long
+
 // Lock holders at every member, beside a client that sends the largest Redis requests. These tests
 // need a quiet machine, because a busy one causes elections too.
 import { afterEach, describe, expect, it, onTestFinished } from 'vitest';

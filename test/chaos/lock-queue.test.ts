@@ -1,3 +1,5 @@
+// @module-tag release
+
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { Cluster, type Member } from '../support/cluster.ts';
 import { Redis, type Reply } from '../support/redis.ts';

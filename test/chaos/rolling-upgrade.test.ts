@@ -1,3 +1,5 @@
+// @module-tag release
+
 import { execFile } from 'node:child_process';
 import { FEATURE_LEVEL } from '@lockstep/state-machine';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';

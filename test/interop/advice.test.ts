@@ -1,3 +1,5 @@
+// @module-tag release
+
 // Runs the commands that messages print. The last test fails for one that was not run.
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { hasForm, printedForms } from '../support/printed-commands.ts';

@@ -1,3 +1,6 @@
+// @module-tag release
+// @module-tag long
+
 // Damages real archives, and waits for the checks at their real pace: `.ci/long backup`.
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';

@@ -1,3 +1,5 @@
+// @module-tag release
+
 import { basename } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { isLong } from '../support/rounds.ts';

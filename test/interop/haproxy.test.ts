@@ -1,3 +1,5 @@
+// @module-tag release
+
 // A real HAProxy with the configuration of docs/operations/load-balancer.md.
 import type { ChildProcess } from 'node:child_process';
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';

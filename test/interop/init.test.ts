@@ -1,3 +1,5 @@
+// @module-tag release
+
 // `lockstep init`, three `lockstep serve`, and a fifth command that takes a lock.
 
 import { execFile } from 'node:child_process';

@@ -1,3 +1,7 @@
+// @module-tag release
+// @module-tag long
+// @module-tag alone
+
 import type { ChildProcess } from 'node:child_process';
 import { createInterface } from 'node:readline';
 import { fileURLToPath } from 'node:url';

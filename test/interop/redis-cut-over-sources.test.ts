@@ -1,3 +1,6 @@
+// @module-tag release
+// @module-tag long
+
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import type { CutOverReport } from '../../packages/adapter-redis/src/index.ts';

@@ -1,3 +1,5 @@
+// @module-tag release
+
 import { once } from 'node:events';
 import { readdirSync, readFileSync, statSync } from 'node:fs';
 import { join } from 'node:path';

@@ -1,3 +1,7 @@
+// @module-tag release
+// @module-tag long
+// @module-tag alone
+
 // The libraries' scripts whose work grows with use, at 20,000 items and with the default budget.
 import { execFile } from 'node:child_process';
 import { fileURLToPath } from 'node:url';

@@ -1,3 +1,5 @@
+// @module-tag release
+
 import { execFile } from 'node:child_process';
 import { once } from 'node:events';
 import { createServer as createTlsServer } from 'node:tls';

@@ -1,3 +1,6 @@
+// @module-tag release
+// @module-tag long
+
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';

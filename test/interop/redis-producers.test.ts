@@ -1,3 +1,6 @@
+// @module-tag release
+// @module-tag long
+
 // A pipeline loses only its end, also after its library has reconnected and retried.
 //
 // A producer opens with `PORT`. `produce QUEUE JOBS BYTES` sends `SET QUEUE:N payload` and

@@ -1,3 +1,6 @@
+// @module-tag release
+// @module-tag long
+
 import { spawn } from 'node:child_process';
 import { existsSync, mkdtempSync, rmSync } from 'node:fs';
 import { join } from 'node:path';

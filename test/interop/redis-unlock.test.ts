@@ -1,3 +1,6 @@
+// @module-tag release
+// @module-tag long
+
 import { spawn } from 'node:child_process';
 import { join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';

@@ -1,3 +1,5 @@
+// @module-tag first
+
 import { readdirSync, readFileSync } from 'node:fs';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { RawClient } from '../../packages/adapter-redis/test/raw-client.ts';

@@ -1,3 +1,5 @@
+// @module-tag release
+
 // Builds the manual, which fails on a dead link, and reads it in Chromium.
 import type { ChildProcess } from 'node:child_process';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';

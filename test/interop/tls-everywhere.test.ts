@@ -1,3 +1,5 @@
+// @module-tag release
+
 // Opens every `--listen-*` flag that exists, so that a new listener cannot forget TLS.
 import { execFile } from 'node:child_process';
 import { once } from 'node:events';

@@ -1,3 +1,5 @@
+// @module-tag release
+
 // Many blocking queries at one member, each on its own connection: 10,000 in the long run.
 import { connect, type Socket } from 'node:net';
 import { expect, it, onTestFinished } from 'vitest';

@@ -1,3 +1,6 @@
+// @module-tag release
+// @module-tag long
+
 // 1,000 services with a TTL of 10 s on three members, and a blocking health query for each.
 import { Agent, request } from 'node:http';
 import { expect, it, onTestFinished } from 'vitest';

@@ -1,3 +1,6 @@
+// @module-tag release
+// @module-tag long
+
 import { afterEach, describe, expect, it } from 'vitest';
 import { Cluster, type Member } from '../support/cluster.ts';
 import { isLong } from '../support/rounds.ts';

@@ -1,3 +1,6 @@
+// @module-tag release
+// @module-tag long
+
 import { etcdApi } from '@lockstep/adapter-etcd';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { PutRequest } from '../../packages/adapter-etcd/src/gen/rpc.ts';

@@ -1,3 +1,7 @@
+// @module-tag release
+// @module-tag long
+// @module-tag timed
+
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { Cluster } from '../support/cluster.ts';
 import { reportFigure } from '../support/figures.ts';

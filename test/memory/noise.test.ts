@@ -1,3 +1,7 @@
+// @module-tag release
+// @module-tag long
+// @module-tag timed
+
 import { execFile, execFileSync } from 'node:child_process';
 import { promisify } from 'node:util';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';

@@ -1,3 +1,7 @@
+// @module-tag release
+// @module-tag long
+// @module-tag timed
+
 import { type ChildProcess, execFileSync, fork } from 'node:child_process';
 import { once } from 'node:events';
 import { fileURLToPath } from 'node:url';

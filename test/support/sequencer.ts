@@ -1,5 +1,5 @@
 import { BaseSequencer, type TestSpecification } from 'vitest/node';
-import { LONGEST } from './suite-lists.ts';
+import { filesOf } from './tags.js';
 
 /**
  * Vitest runs one project after the other, each with its longest files first. This mixes the
@@ -8,8 +8,9 @@ import { LONGEST } from './suite-lists.ts';
 export class SpreadingSequencer extends BaseSequencer {
   override async sort(files: TestSpecification[]): Promise<TestSpecification[]> {
     const sorted = await super.sort(files);
+    const longest = filesOf('first');
     const position = (file: TestSpecification): number => {
-      if (LONGEST.some((path) => file.moduleId.endsWith(`/${path}`))) return -1;
+      if (longest.some((one) => file.moduleId.endsWith(`/${one.file}`))) return -1;
       const siblings = sorted.filter(({ project }) => project === file.project);
       const share = siblings.indexOf(file) / siblings.length;
       // The few files of the simulation take longest, and start first.

@@ -1,3 +1,5 @@
+// @module-tag release
+
 import { randomBytes } from 'node:crypto';
 import { readdirSync } from 'node:fs';
 import { connect, type Socket } from 'node:net';

@@ -1,3 +1,5 @@
+// @module-tag release
+
 // A cluster below the floor is upgraded with all members stopped, against the real older builds.
 import { mkdtempSync, readdirSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';

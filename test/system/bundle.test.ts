@@ -1,3 +1,5 @@
+// @module-tag release
+
 // The command is shipped as a bundle. All tests that start it test that; these test what differs.
 import { execFileSync, spawnSync } from 'node:child_process';
 import { cpSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';

@@ -1,3 +1,5 @@
+// @module-tag release
+
 // Restarts of one member with the flags that an operator or a playbook has changed.
 import { spawnSync } from 'node:child_process';
 import { mkdirSync, writeFileSync } from 'node:fs';

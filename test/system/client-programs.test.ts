@@ -1,3 +1,5 @@
+// @module-tag manual
+
 // Programs on top of @lockstep/client: the examples in its docs, and `lockstep elect`.
 
 import { type ChildProcess, spawn } from 'node:child_process';

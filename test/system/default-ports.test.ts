@@ -1,3 +1,5 @@
+// @module-tag release
+
 // Members with etcd's flags, in a network namespace that has only a loopback interface.
 import { spawnSync } from 'node:child_process';
 import { once } from 'node:events';

@@ -1,3 +1,6 @@
+// @module-tag release
+// @module-tag long
+
 import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
 import { connect as connectHttp2 } from 'node:http2';

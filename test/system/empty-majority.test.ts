@@ -1,3 +1,5 @@
+// @module-tag release
+
 // Members that restart without their volumes.
 import { spawnSync } from 'node:child_process';
 import { renameSync, rmSync } from 'node:fs';

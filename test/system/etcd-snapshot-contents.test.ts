@@ -1,3 +1,5 @@
+// @module-tag release
+
 // What the file of etcd's Snapshot call has of the other protocols, and for whom.
 import { spawnSync } from 'node:child_process';
 import { once } from 'node:events';

@@ -1,3 +1,5 @@
+// @module-tag release
+
 // Builds with bugs in apply and in a row's reader, and the steps of docs/operations/recovery.md.
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';

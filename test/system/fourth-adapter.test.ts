@@ -1,3 +1,5 @@
+// @module-tag release
+
 import { connect } from 'node:net';
 import { text } from 'node:stream/consumers';
 import { fileURLToPath } from 'node:url';

@@ -1,3 +1,5 @@
+// @module-tag release
+
 // `lockstep lock` and `lockstep elect` take one hold with one token, at whichever port they ask.
 import { once } from 'node:events';
 import { type Client, connect } from '@lockstep/client';

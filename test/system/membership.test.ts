@@ -1,3 +1,5 @@
+// @module-tag release
+
 import { execFile } from 'node:child_process';
 import { rmSync } from 'node:fs';
 import { basename } from 'node:path';

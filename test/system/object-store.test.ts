@@ -1,3 +1,6 @@
+// @module-tag release
+// @module-tag long
+
 import { expect, it } from 'vitest';
 import { s3Client, startObjectStore } from '../../packages/fencing/examples/object-store.ts';
 import { StaleTokenError, updateObject } from '../../packages/fencing/src/index.ts';

@@ -1,3 +1,5 @@
+// @module-tag release
+
 import { execFileSync } from 'node:child_process';
 import { connect, type Socket } from 'node:net';
 import { afterEach, expect, it } from 'vitest';

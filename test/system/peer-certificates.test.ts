@@ -1,3 +1,5 @@
+// @module-tag release
+
 // Real members whose peer CA also signs clients, with the files that the last release wrote.
 import { execFile } from 'node:child_process';
 import { rmSync } from 'node:fs';

@@ -1,3 +1,6 @@
+// @module-tag release
+// @module-tag long
+
 import { spawnSync } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';

@@ -1,3 +1,5 @@
+// @module-tag release
+
 import { spawn, spawnSync } from 'node:child_process';
 import { copyFileSync, readFileSync, renameSync } from 'node:fs';
 import { join } from 'node:path';

@@ -1,3 +1,5 @@
+// @module-tag release
+
 import { expect, it } from 'vitest';
 import { RawClient } from '../../packages/adapter-redis/test/raw-client.ts';
 import { Cluster, type Member } from '../support/cluster.ts';

@@ -1,3 +1,5 @@
+// @module-tag release
+
 // A restore into a new directory leaves the old one where the member's settings point.
 import { spawnSync } from 'node:child_process';
 import { rmSync, writeFileSync } from 'node:fs';

@@ -1,3 +1,5 @@
+// @module-tag release
+
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { connect } from '../../packages/client/src/index.ts';
 import { operatorAt } from '../support/bridge-operator.ts';

@@ -1,3 +1,5 @@
+// @module-tag release
+
 // The commands of the guides, typed by root on machines that run deploy/lockstep.service.
 
 import { cpSync, mkdirSync, readdirSync, statSync, writeFileSync } from 'node:fs';

@@ -1,3 +1,5 @@
+// @module-tag release
+
 // Commands and members whose disk, mount, proxy or server fails them.
 import { spawnSync } from 'node:child_process';
 import { once } from 'node:events';

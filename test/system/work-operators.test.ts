@@ -1,3 +1,5 @@
+// @module-tag release
+
 // Jobs and groups as an operator sees them, and `lockstep schedule`.
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';

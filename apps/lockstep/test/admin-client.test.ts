@@ -1,3 +1,5 @@
+// @module-tag system
+
 // Commands against scripted admin ports: members that are paused, old, or fail at a bad moment.
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';

@@ -1,3 +1,5 @@
+// @module-tag change
+
 import {
   createReadStream,
   existsSync,

@@ -1,3 +1,5 @@
+// @module-tag change
+
 // `lockstep track`, `changes`, `rollback` and `erase` at one member. Level 7 uses its journal.
 import { addTenant, removeTenant } from '@lockstep/tenants/testing';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';

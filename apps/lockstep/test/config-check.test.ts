@@ -1,3 +1,6 @@
+// @module-tag release
+// @module-tag system
+
 import { spawnSync } from 'node:child_process';
 import { existsSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';

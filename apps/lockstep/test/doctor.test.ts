@@ -1,3 +1,5 @@
+// @module-tag change
+
 import { encodeSetOption } from '@lockstep/state-machine';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { body, Op, ZooKeeper } from '../../../test/support/zookeeper.ts';

@@ -1,3 +1,5 @@
+// @module-tag change
+
 // Exit code 0 means that the thing is done. Each command that changes a running cluster gets a
 // target that matches nothing, and one that it can only partly serve. Printed advice is run.
 import { execFileSync } from 'node:child_process';

@@ -1,3 +1,5 @@
+// @module-tag change
+
 // A name that is typed means itself, and a command that is printed works when it is pasted.
 
 import { execFileSync } from 'node:child_process';

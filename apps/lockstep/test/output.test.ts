@@ -1,3 +1,5 @@
+// @module-tag system
+
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, describe, expect, it, vi } from 'vitest';

@@ -1,3 +1,5 @@
+// @module-tag system
+
 // Every `lockstep …` that a message, an alarm or an operations page gives is a real command line.
 import type { Command } from 'commander';
 import { expect, it } from 'vitest';

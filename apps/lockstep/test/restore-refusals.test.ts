@@ -1,3 +1,6 @@
+// @module-tag release
+// @module-tag system
+
 // No directory, input or clock makes a restored member issue a lower or an inexact token.
 import { spawnSync } from 'node:child_process';
 import * as fs from 'node:fs';

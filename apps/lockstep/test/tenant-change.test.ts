@@ -1,3 +1,5 @@
+// @module-tag system
+
 // Who administers a cluster with tenants, while no administrators are named.
 import { once } from 'node:events';
 import { readFileSync } from 'node:fs';

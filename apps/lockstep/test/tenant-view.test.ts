@@ -1,3 +1,5 @@
+// @module-tag change
+
 // What the admin port lets a tenant see and change. The data is older than the tenants.
 import { once } from 'node:events';
 import { gateOf, tenantsOf } from '@lockstep/tenants';

@@ -1,3 +1,5 @@
+// @module-tag system
+
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { homedir } from 'node:os';
 import { join } from 'node:path';

@@ -1,3 +1,5 @@
+// @module-tag change
+
 import { once } from 'node:events';
 import { request } from 'node:http';
 import { BinaryReader, BinaryWriter, UnknownFormatError } from '@lockstep/model';

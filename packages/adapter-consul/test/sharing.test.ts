@@ -1,3 +1,5 @@
+// @module-tag change
+
 import type { Socket } from 'node:net';
 import type { LocalReplica } from '@lockstep/replica';
 import { describe, expect, it, onTestFinished } from 'vitest';

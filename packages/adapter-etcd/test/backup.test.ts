@@ -1,3 +1,5 @@
+// @module-tag change
+
 import { createHash } from 'node:crypto';
 import { Metadata } from '@grpc/grpc-js';
 import { LeaseKind } from '@lockstep/model';

@@ -1,3 +1,5 @@
+// @module-tag change
+
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { GrpcServer } from '../src/session/grpc-server.ts';
 import { transport } from './etcd-fixture.ts';

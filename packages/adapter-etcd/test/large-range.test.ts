@@ -1,3 +1,5 @@
+// @module-tag change
+
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import type { RangeRequest, RangeResponse } from '../src/gen/rpc.ts';
 import { PinnedRange } from '../src/services/pinned-range.ts';

@@ -1,3 +1,5 @@
+// @module-tag change
+
 import { connect } from 'node:net';
 import { afterEach, beforeEach, expect, it } from 'vitest';
 import { AUTH, KV, WATCH } from '../src/wire/api.ts';

@@ -1,3 +1,5 @@
+// @module-tag change
+
 // Every form of a range, beside a writer, against a model that keeps each version of each key.
 // The test knows nothing of how the server reads. Its ranges only differ much in size.
 import { encodeRaiseFeatureLevel, FEATURE_LEVEL } from '@lockstep/state-machine';

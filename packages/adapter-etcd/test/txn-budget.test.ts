@@ -1,3 +1,5 @@
+// @module-tag change
+
 import type { ServiceError } from '@grpc/grpc-js';
 import { encodeRaiseFeatureLevel, encodeSetOption } from '@lockstep/state-machine';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';

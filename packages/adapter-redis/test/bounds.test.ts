@@ -1,3 +1,5 @@
+// @module-tag change
+
 import { expect, it, onTestFinished, vi } from 'vitest';
 import { keyspaceOf } from '../src/state/keyspaces.ts';
 import type { ScanIndex } from '../src/state/scan.ts';

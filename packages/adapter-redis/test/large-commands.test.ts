@@ -1,3 +1,5 @@
+// @module-tag change
+
 // How large requests are received, and how they reach the log.
 import { promisify } from 'node:util';
 import { BinaryWriter, fromByteString } from '@lockstep/model';

@@ -1,3 +1,5 @@
+// @module-tag change
+
 import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { recogniseLockScript } from '../src/scripting/lock-script.ts';

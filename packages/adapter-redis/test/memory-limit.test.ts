@@ -1,3 +1,5 @@
+// @module-tag change
+
 import { encodeSetMemoryLimit, encodeSetOption, QUOTA_OPTION } from '@lockstep/state-machine';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { type OpenServer, openServer } from './open-server.ts';

@@ -1,3 +1,5 @@
+// @module-tag change
+
 import { expect, it } from 'vitest';
 import { OVER_BUDGET } from '../src/wire/errors.ts';
 import { connected } from './connected.ts';

@@ -1,3 +1,5 @@
+// @module-tag change
+
 import { countWork, LeaseKind, LockstepError, runWhole, WORK } from '@lockstep/model';
 import type { CommandWaiter } from '@lockstep/replica';
 import { beforeEach, expect, test, vi } from 'vitest';

@@ -1,3 +1,5 @@
+// @module-tag change
+
 import { setImmediate as nextIteration } from 'node:timers/promises';
 import type { Client } from '@lockstep/replica';
 import { describe, expect, it } from 'vitest';

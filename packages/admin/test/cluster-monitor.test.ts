@@ -1,3 +1,5 @@
+// @module-tag change
+
 import { checkServerIdentity, type PeerCertificate } from 'node:tls';
 import { utf8Bytes } from '@lockstep/model';
 import { changeMembership } from '@lockstep/replica';

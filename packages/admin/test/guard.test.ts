@@ -1,3 +1,5 @@
+// @module-tag change
+
 import { get, type IncomingMessage } from 'node:http';
 import { networkInterfaces } from 'node:os';
 import { describe, expect, it } from 'vitest';

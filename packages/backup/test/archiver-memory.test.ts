@@ -1,3 +1,5 @@
+// @module-tag change
+
 import { randomBytes } from 'node:crypto';
 import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';

@@ -1,3 +1,5 @@
+// @module-tag change
+
 import { FEATURE_LEVEL } from '@lockstep/model';
 import { describe, expect, test, vi } from 'vitest';
 import type { ArchiverOptions } from '../src/archiver/archive-state.ts';

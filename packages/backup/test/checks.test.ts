@@ -1,3 +1,5 @@
+// @module-tag change
+
 import { describe, expect, test, vi } from 'vitest';
 import { Archive, gapsOf, type NamedPiece, TargetError } from '../src/index.ts';
 import { ArchivedWorld, FULL, running, SHORT_LOG, TestTarget } from './archived-world.ts';

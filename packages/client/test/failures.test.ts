@@ -1,3 +1,5 @@
+// @module-tag change
+
 import dns from 'node:dns';
 import { afterEach, describe, expect, it, vi } from 'vitest';
 import { isLong, rounds } from '../../../test/support/rounds.ts';

@@ -1,3 +1,5 @@
+// @module-tag change
+
 import { afterEach, describe, expect, it, vi } from 'vitest';
 import { listEtcdLocks } from '../../adapter-etcd/src/index.ts';
 import { KvService } from '../../adapter-etcd/src/services/kv.ts';

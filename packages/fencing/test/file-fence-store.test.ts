@@ -1,3 +1,5 @@
+// @module-tag change
+
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import {

@@ -1,3 +1,5 @@
+// @module-tag change
+
 import { readFileSync } from 'node:fs';
 import { connect, type Socket } from 'node:net';
 import { connect as connectTls } from 'node:tls';

@@ -1,3 +1,5 @@
+// @module-tag change
+
 import { Readable } from 'node:stream';
 import { buffer } from 'node:stream/consumers';
 import { deserialize, serialize } from 'node:v8';

@@ -1,3 +1,5 @@
+// @module-tag change
+
 import { cpSync, existsSync, readdirSync, readFileSync, renameSync, rmSync } from 'node:fs';
 import { describe, expect, it } from 'vitest';
 import { recoverCluster } from '../src/index.ts';

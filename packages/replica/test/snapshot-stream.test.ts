@@ -1,3 +1,5 @@
+// @module-tag change
+
 import { decodeFrame } from '@lockstep/transport';
 import { describe, expect, it } from 'vitest';
 import { rounds } from '../../../test/support/rounds.ts';

@@ -1,3 +1,5 @@
+// @module-tag change
+
 import fs from 'node:fs';
 import { syncBuiltinESMExports } from 'node:module';
 import { join } from 'node:path';

@@ -1,3 +1,5 @@
+// @module-tag change
+
 import { readdirSync, renameSync } from 'node:fs';
 import { join } from 'node:path';
 import type { CheckpointSnapshot } from '@lockstep/model';

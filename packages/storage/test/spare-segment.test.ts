@@ -1,3 +1,5 @@
+// @module-tag change
+
 import { expect, it } from 'vitest';
 import { SegmentFiles } from '../src/wal/segment-files.ts';
 import { SpareSegment } from '../src/wal/spare-segment.ts';

@@ -1,3 +1,5 @@
+// @module-tag change
+
 import { EMPTY_BYTES, LeaseKind } from '@lockstep/model';
 import {
   chargeToLease,

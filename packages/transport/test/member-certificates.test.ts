@@ -1,3 +1,5 @@
+// @module-tag change
+
 import { get } from 'node:https';
 import { type CredentialOptions, Credentials } from '@lockstep/listener';
 import { afterAll, describe, expect, it } from 'vitest';

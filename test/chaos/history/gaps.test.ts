@@ -1,3 +1,6 @@
+// @module-tag release
+// @module-tag long
+
 // A member records nothing when it catches up from a snapshot.
 import { expect, it, onTestFinished } from 'vitest';
 import type { History } from '../../../packages/admin/src/api.ts';

@@ -1,3 +1,5 @@
+// @module-tag release
+
 // The lock history of three real members, through kills, lost files and a restore.
 import { execFile } from 'node:child_process';
 import { cpSync, rmSync } from 'node:fs';

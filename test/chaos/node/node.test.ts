@@ -1,3 +1,6 @@
+// @module-tag release
+// @module-tag long
+
 import { setTimeout as sleep } from 'node:timers/promises';
 import { expect, it, onTestFinished } from 'vitest';
 import {

@@ -1,3 +1,5 @@
+// @module-tag release
+
 // @lockstep/node beside its release 0.10.0.
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';

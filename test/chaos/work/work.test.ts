@@ -1,3 +1,6 @@
+// @module-tag release
+// @module-tag long
+
 // A job and a group through kills, freezes and outages, judged by a fenced table in PostgreSQL.
 import type { ChildProcess } from 'node:child_process';
 import { once } from 'node:events';

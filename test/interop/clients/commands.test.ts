@@ -1,3 +1,5 @@
+// @module-tag release
+
 // Without a flag, `lockstep lock` and `lockstep elect` exclude each client library.
 import { once } from 'node:events';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';

@@ -1,3 +1,6 @@
+// @module-tag release
+// @module-tag long
+
 // The clients with their default TTL and timeout, while real members fail. All languages go through
 // each fault at the same time.
 import { randomUUID } from 'node:crypto';

@@ -1,3 +1,7 @@
+// @module-tag search
+// @module-tag long
+// @module-tag manual
+
 // New projects outside the checkout install the Go and Java clients as their READMEs say, and run
 // the first program of their guides.
 import { readFileSync } from 'node:fs';

@@ -1,3 +1,5 @@
+// @module-tag first
+
 // One list of scenarios for all of Lockstep's clients. It goes on in service-scenarios.test.ts, and
 // faults.test.ts has those that take minutes.
 import { execFile } from 'node:child_process';

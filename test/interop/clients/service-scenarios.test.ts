@@ -1,3 +1,5 @@
+// @module-tag first
+
 // The scenarios of scenarios.test.ts, continued: what a service needs beside a single lock.
 import { once } from 'node:events';
 import { createServer as createHttpServer } from 'node:http';

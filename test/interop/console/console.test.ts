@@ -1,3 +1,5 @@
+// @module-tag release
+
 import type { Page } from 'playwright-core';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { lockstep } from '../../../apps/lockstep/test/run-command.ts';

@@ -1,3 +1,5 @@
+// @module-tag release
+
 // What an operator needs from the console during and after an incident.
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { Etcd } from '../../support/etcd.ts';

@@ -1,3 +1,5 @@
+// @module-tag release
+
 // Whatever a name's bytes are, its displayed text finds the lock, and the offered commands work.
 import { execFile } from 'node:child_process';
 import { promisify } from 'node:util';

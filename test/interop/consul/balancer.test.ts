@@ -1,3 +1,6 @@
+// @module-tag release
+// @module-tag long
+
 // Consul's clients know one address, so users put a load balancer in front of the members.
 import type { Socket } from 'node:net';
 import { join } from 'node:path';

@@ -1,3 +1,6 @@
+// @module-tag release
+// @module-tag long
+
 // Unchanged Consul clients, each connected to a follower while the leader is killed.
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';

@@ -1,3 +1,7 @@
+// @module-tag release
+// @module-tag long
+// @module-tag manual
+
 // Runs the shell blocks of the migration guide in order, against a real Consul and a member.
 
 import { expect, it, onTestFinished } from 'vitest';

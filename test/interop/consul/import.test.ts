@@ -1,3 +1,5 @@
+// @module-tag release
+
 // `lockstep import consul` from a real Consul with ACLs, whose HTTPS port asks for a certificate.
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';

@@ -1,3 +1,6 @@
+// @module-tag release
+// @module-tag long
+
 import { Resolver } from 'node:dns/promises';
 import { existsSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';

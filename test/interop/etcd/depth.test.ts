@@ -1,3 +1,5 @@
+// @module-tag timed
+
 import { readFileSync } from 'node:fs';
 import type { ClientDuplexStream } from '@grpc/grpc-js';
 import { etcdApi } from '@lockstep/adapter-etcd';

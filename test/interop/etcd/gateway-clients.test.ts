@@ -1,3 +1,6 @@
+// @module-tag release
+// @module-tag long
+
 import { execFile } from 'node:child_process';
 import { existsSync } from 'node:fs';
 import { tmpdir } from 'node:os';

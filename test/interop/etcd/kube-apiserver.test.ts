@@ -1,3 +1,6 @@
+// @module-tag release
+// @module-tag long
+
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { TestAuthority } from '../../support/certificates.ts';
 import { Cluster } from '../../support/cluster.ts';

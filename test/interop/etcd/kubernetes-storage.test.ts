@@ -1,3 +1,6 @@
+// @module-tag release
+// @module-tag long
+
 // Kubernetes' own tests of its storage layer, at a follower. kubernetes-storage/ lists them.
 import { execFile } from 'node:child_process';
 import { join } from 'node:path';

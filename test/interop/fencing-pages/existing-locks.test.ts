@@ -1,3 +1,7 @@
+// @module-tag release
+// @module-tag long
+// @module-tag manual
+
 // Runs the programs of examples/existing-locks as they are, but for their ports.
 import { beforeAll, describe, it, type TestContext } from 'vitest';
 import type { Cluster } from '../../support/cluster.ts';

@@ -1,3 +1,7 @@
+// @module-tag search
+// @module-tag long
+// @module-tag manual
+
 // The interactive programs of the five guides contend for one name. Only their ports are changed.
 import { execFile } from 'node:child_process';
 import { readFileSync, symlinkSync } from 'node:fs';

@@ -1,3 +1,5 @@
+// @module-tag release
+
 // A short round of the holders check. `.ci/long holders` plays 500 faults.
 import { describe, expect, it } from 'vitest';
 import { previousBuild, RELEASES } from '../../support/previous-build.ts';

@@ -1,3 +1,6 @@
+// @module-tag release
+// @module-tag manual
+
 import { spawnSync } from 'node:child_process';
 import {
   copyFileSync,

@@ -1,3 +1,5 @@
+// @module-tag release
+
 // Searches the models of our changes to Raft. docs/internals/models.md explains the results.
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { isLong } from '../../support/rounds.ts';

@@ -1,3 +1,5 @@
+// @module-tag release
+
 import { describe, expect, it } from 'vitest';
 import { testsWith } from '../../support/tools.ts';
 import { type Search, Verifier } from './spin.ts';

@@ -1,3 +1,7 @@
+// @module-tag release
+// @module-tag long
+// @module-tag alone
+
 // Third-party clients keep short locks through the noises of the neighbours benchmark.
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';

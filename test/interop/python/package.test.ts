@@ -1,3 +1,5 @@
+// @module-tag first
+
 // Installs the Python package outside the checkout, and runs its own tests on that copy.
 import { mkdtempSync, readdirSync, rmSync, symlinkSync } from 'node:fs';
 import { tmpdir } from 'node:os';

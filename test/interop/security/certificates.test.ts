@@ -1,3 +1,5 @@
+// @module-tag release
+
 // Runs the table of certificate situations against etcd, and against every TLS port of Lockstep.
 import { execFile } from 'node:child_process';
 import { once } from 'node:events';

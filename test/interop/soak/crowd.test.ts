@@ -1,3 +1,6 @@
+// @module-tag release
+// @module-tag long
+
 import { expect, it, onTestFinished } from 'vitest';
 import { isLong } from '../../support/rounds.ts';
 import { startSecureCluster } from '../../support/secure-cluster.ts';

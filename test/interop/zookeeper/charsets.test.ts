@@ -1,3 +1,6 @@
+// @module-tag release
+// @module-tag long
+
 import { join } from 'node:path';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { OpCode } from '../../../packages/adapter-zookeeper/src/wire/opcodes.ts';

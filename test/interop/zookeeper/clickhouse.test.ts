@@ -1,3 +1,6 @@
+// @module-tag release
+// @module-tag long
+
 import type { ChildProcess } from 'node:child_process';
 import { once } from 'node:events';
 import { existsSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';

@@ -1,3 +1,6 @@
+// @module-tag release
+// @module-tag long
+
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';

@@ -1,3 +1,6 @@
+// @module-tag release
+// @module-tag long
+
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { OpCode } from '../../../packages/adapter-zookeeper/src/wire/opcodes.ts';
 import { body, readStat } from '../../../packages/adapter-zookeeper/test/frames.ts';

@@ -1,3 +1,5 @@
+// @module-tag release
+
 // Every way to secure a protocol, against every port, route and kind of caller.
 import { createHash } from 'node:crypto';
 import { readdirSync, statSync, writeFileSync } from 'node:fs';

@@ -1,3 +1,5 @@
+// @module-tag release
+
 // The set-ups that the manual recommends upgrade from the last release, and refuse no client.
 import { execFileSync } from 'node:child_process';
 import { existsSync, readdirSync, statSync } from 'node:fs';

@@ -1,3 +1,5 @@
+// @module-tag release
+
 // Seeded writes and rollbacks on a real member, which is killed and filled up. The model is a copy
 // of the settings at each revision.
 import { expect, it, onTestFinished } from 'vitest';

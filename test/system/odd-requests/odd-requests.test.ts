@@ -1,3 +1,5 @@
+// @module-tag release
+
 import { expect, it } from 'vitest';
 import { type Counts, runRound } from './round.ts';
 

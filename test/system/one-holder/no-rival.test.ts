@@ -1,3 +1,5 @@
+// @module-tag first
+
 // A program whose keys nobody else changes, and which waits for its answers, is never refused as
 // late, and none of its commands is dropped for another one's sake.
 import { afterAll, afterEach, beforeAll, expect, it } from 'vitest';

@@ -1,3 +1,5 @@
+// @module-tag first
+
 // What becomes of a request that is held up inside the cluster. All tests share three members.
 import { randomUUID } from 'node:crypto';
 import { connect } from '@lockstep/client';

@@ -1,3 +1,5 @@
+// @module-tag first
+
 // A pause or a backlog refuses no caller that waits, and one that has gone frees nothing.
 import { afterAll, afterEach, beforeAll, expect, it } from 'vitest';
 import { KV, LEASE, LOCK } from '../../../packages/adapter-etcd/src/wire/api.ts';

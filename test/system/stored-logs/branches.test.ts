@@ -1,3 +1,6 @@
+// @module-tag release
+// @module-tag long
+
 import { FEATURE_LEVEL_FLOOR } from '@lockstep/model';
 import { expect, it } from 'vitest';
 import { isLong } from '../../support/rounds.ts';

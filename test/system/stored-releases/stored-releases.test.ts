@@ -1,3 +1,5 @@
+// @module-tag release
+
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { brotliDecompressSync } from 'node:zlib';

@@ -1,3 +1,5 @@
+// @module-tag release
+
 // Goes through the table of what a tenant can use up, on one member with little memory.
 import { readFileSync } from 'node:fs';
 import { afterAll, beforeAll, expect, it, onTestFinished, vi } from 'vitest';

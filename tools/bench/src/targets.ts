@@ -29,7 +29,11 @@ async function measure(file: string): Promise<Measured> {
     writeFileSync(output, '');
     const env = { ...process.env, LOCKSTEP_LONG: '1', LOCKSTEP_FIGURES: output };
     const vitest = join(ROOT, 'node_modules/.bin/vitest');
-    const child = spawn(vitest, ['run', file], { cwd: ROOT, env, stdio: 'inherit' });
+    const child = spawn(vitest, ['run', '--mode=timed', file], {
+      cwd: ROOT,
+      env,
+      stdio: 'inherit',
+    });
     const [status] = await once(child, 'exit');
     const lines = readFileSync(output, 'utf8')
       .split('\n')

@@ -1,3 +1,5 @@
+// @module-tag change
+
 import { readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';

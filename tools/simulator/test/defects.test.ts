@@ -1,3 +1,5 @@
+// @module-tag release
+
 import type { EventSink } from '@lockstep/replica';
 import { describe, expect, it } from 'vitest';
 import { type Defects, runSeed, type Settings } from '../src/index.ts';

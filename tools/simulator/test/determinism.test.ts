@@ -1,3 +1,5 @@
+// @module-tag release
+
 import { describe, expect, it } from 'vitest';
 import { type Defects, type RunResult, runSeed } from '../src/index.ts';
 

@@ -1,3 +1,5 @@
+// @module-tag quick
+
 import { describe, expect, it } from 'vitest';
 import { rounds } from '../../../test/support/rounds.ts';
 import { type RunResult, simulate } from '../src/index.ts';

@@ -1,3 +1,5 @@
+// @module-tag quick
+
 import { ETCD } from '@lockstep/adapter-etcd';
 import {
   EventType,

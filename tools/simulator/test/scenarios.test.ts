@@ -1,3 +1,5 @@
+// @module-tag release
+
 import { readFileSync } from 'node:fs';
 import { describe, expect, it } from 'vitest';
 import { rounds } from '../../../test/support/rounds.ts';

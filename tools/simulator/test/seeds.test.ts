@@ -1,3 +1,5 @@
+// @module-tag release
+
 import { describe, expect, it } from 'vitest';
 import { rounds } from '../../../test/support/rounds.ts';
 import { runSeed, type Settings } from '../src/index.ts';

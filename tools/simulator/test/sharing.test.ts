@@ -1,3 +1,6 @@
+// @module-tag release
+// @module-tag long
+
 import { describe, expect, it } from 'vitest';
 import { isLong } from '../../../test/support/rounds.ts';
 import { Member, times } from '../src/sharing/member.ts';

@@ -1,3 +1,5 @@
+// @module-tag release
+
 import { describe, expect, it } from 'vitest';
 import type { Fault, RunOptions, RunResult } from '../src/index.ts';
 import { replayOf, runSeed, shrink } from '../src/index.ts';

@@ -1,3 +1,5 @@
+// @module-tag release
+
 // Each kind of transfer between members, with production's sizes and timeouts, on virtual time.
 import { encodeWords, RedisServer } from '@lockstep/adapter-redis';
 import { BinaryWriter } from '@lockstep/model';

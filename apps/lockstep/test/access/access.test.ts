@@ -1,3 +1,5 @@
+// @module-tag change
+
 // Each kind of protection against each route. The console and the commands use the same routes.
 import { expect, it } from 'vitest';
 import { operatedMember } from '../operated-member.ts';

@@ -1,3 +1,6 @@
+// @module-tag release
+// @module-tag system
+
 // Every command that writes files is killed, and loses power, at each of its file operations.
 import { createPrivateKey, X509Certificate } from 'node:crypto';
 import { once } from 'node:events';

@@ -1,3 +1,6 @@
+// @module-tag release
+// @module-tag timed
+
 // Plays each row against a contender of each protocol, and compares the outcomes with the table in
 // the guide. docs/internals/testing.md says how to run one row and how to rewrite the table.
 import { setMaxListeners } from 'node:events';

@@ -1,3 +1,6 @@
+// @module-tag release
+// @module-tag long
+
 // Go services that already have their libraries add the client as its README says.
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';

@@ -1,3 +1,6 @@
+// @module-tag release
+// @module-tag long
+
 // Java services that already have jetcd and MySQL's driver add the client, and are packed in the usual ways.
 import { cpSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';

@@ -1,3 +1,6 @@
+// @module-tag release
+// @module-tag long
+
 // The Node.js and Python clients join a service that already has gRPC and protobuf packages.
 import { copyFileSync, readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';

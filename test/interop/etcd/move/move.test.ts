@@ -1,3 +1,5 @@
+// @module-tag release
+
 // The move from the data directories of a stopped etcd. clients.test.ts has real libraries.
 import { createHash } from 'node:crypto';
 import * as fs from 'node:fs';

@@ -1,3 +1,5 @@
+// @module-tag release
+
 // Moves of an etcd that has a past. random-past.test.ts draws such pasts for every version.
 import * as fs from 'node:fs';
 import { join } from 'node:path';

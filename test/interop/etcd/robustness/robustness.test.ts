@@ -1,3 +1,6 @@
+// @module-tag release
+// @module-tag long
+
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';

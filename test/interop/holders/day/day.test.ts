@@ -1,3 +1,5 @@
+// @module-tag release
+
 // A short round of the ordinary day. `.ci/long ordinary-day` plays 300 disturbances.
 import { expect, it } from 'vitest';
 import { previousBuild, RELEASES } from '../../../support/previous-build.ts';

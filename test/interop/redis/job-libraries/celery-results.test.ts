@@ -1,3 +1,6 @@
+// @module-tag release
+// @module-tag long
+
 // Celery with its defaults, and with a follower as its broker and result backend. It subscribes to
 // each result without waiting, so a `get()` times out if a subscription begins late.
 import { execFile } from 'node:child_process';

@@ -1,3 +1,6 @@
+// @module-tag release
+// @module-tag long
+
 // Job libraries with their default timings, in one database that has many other keys. The test
 // takes about three minutes, and mostly waits for those timings.
 //

@@ -1,3 +1,7 @@
+// @module-tag release
+// @module-tag long
+// @module-tag manual
+
 // Real applications for several tenants at once, connected by the examples in the docs.
 
 import { execSync } from 'node:child_process';

@@ -1,3 +1,7 @@
+// @module-tag release
+// @module-tag long
+// @module-tag alone
+
 // The recipe tests that Curator publishes, unchanged, against three members.
 // To compare with ZooKeeper, set LOCKSTEP_CURATOR_SERVER=zookeeper.
 import { execFile } from 'node:child_process';

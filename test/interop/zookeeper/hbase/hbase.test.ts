@@ -1,3 +1,6 @@
+// @module-tag search
+// @module-tag long
+
 import type { ChildProcess } from 'node:child_process';
 import { existsSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';

@@ -1,3 +1,6 @@
+// @module-tag search
+// @module-tag long
+
 import { expect, it, onTestFinished } from 'vitest';
 import { STORE_PASSWORD } from '../../../support/keytool.ts';
 import { accepts } from '../../../support/launcher.ts';

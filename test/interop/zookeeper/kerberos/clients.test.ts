@@ -1,3 +1,6 @@
+// @module-tag release
+// @module-tag long
+
 import { readFileSync } from 'node:fs';
 import { afterEach, beforeEach, describe, expect, it, onTestFinished } from 'vitest';
 import { Cluster } from '../../../support/cluster.ts';
