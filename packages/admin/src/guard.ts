@@ -34,6 +34,10 @@ export const NAME_ADMINISTRATORS =
   "run `lockstep` on the member's machine as root or as the member's user, or start the members " +
   'with --admin-token-file';
 
+const NO_SECRET =
+  'the member cannot write its local secret, so not even root can log in; see its log, and ' +
+  '--local-secret-dir';
+
 const LOGIN_REQUIRED = {
   error: "this cluster requires a tenant's secret or an administrator",
   hint: NAME_ADMINISTRATORS,
@@ -203,6 +207,9 @@ export function untrusted(request: IncomingMessage, otherwise: ApiFailure): Http
     const isWrong = bearerOf(request) !== undefined;
     const error = isWrong ? 'the admin token is wrong' : 'this request needs the admin token';
     return [401, { error, hint }];
+  }
+  if (isLoopbackSocket(request.socket) && tokenOf(request)?.localSecret?.hasFailed) {
+    return [403, { ...otherwise, hint: NO_SECRET }];
   }
   if (!clusterAccess().namesAdministrators) return [403, otherwise];
   return [403, { error: 'this request needs an admin certificate', hint }];

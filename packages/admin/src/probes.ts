@@ -114,8 +114,6 @@ export function serveStartupProbes(
       const rules = { ...waiting, credentials, guarded: () => true };
       const refusal = refusalOf(request, route.path, rules);
       if (refusal?.[0] === 403) {
-        // The data directory may have been mounted since the last request.
-        waiting.localSecret?.write();
         offerLocalLogin(response);
         // A challenge is answered on its own connection.
         response.setHeader('connection', response.shouldKeepAlive ? 'keep-alive' : 'close');

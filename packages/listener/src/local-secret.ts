@@ -9,7 +9,7 @@
 // Another program at the address cannot sign, so it gets no answer. If it passes on a real member's
 // challenge, as a proxy does, the addresses differ, and it gets none either.
 import { createHmac, randomBytes, timingSafeEqual } from 'node:crypto';
-import { constants, existsSync, rmSync, writeFileSync } from 'node:fs';
+import { constants, lstatSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { open } from 'node:fs/promises';
 import type { Socket } from 'node:net';
 import { isAbsolute, join, resolve } from 'node:path';
@@ -42,6 +42,15 @@ function isEqual(text: string, expected: string): boolean {
   return given.length === wanted.length && timingSafeEqual(given, wanted);
 }
 
+function hasSecret(path: string, secret: Buffer): boolean {
+  try {
+    const found = lstatSync(path);
+    return found.isFile() && found.size === SECRET_BYTES && readFileSync(path).equals(secret);
+  } catch {
+    return false;
+  }
+}
+
 /** The member's side. */
 export class LocalSecret {
   readonly #secret = randomBytes(SECRET_BYTES);
@@ -49,7 +58,7 @@ export class LocalSecret {
   readonly #warn: (text: string) => void;
   /** The Authorization header that answers each connection's latest challenge. */
   readonly #answers = new WeakMap<Socket, string>();
-  #isWritten = false;
+  #hasFailed = false;
 
   /** `warn` must bound what it logs. */
   constructor(directory: string, warn: (text: string) => void) {
@@ -57,17 +66,26 @@ export class LocalSecret {
     this.#warn = warn;
   }
 
-  /** Replaces an earlier run's file. A member with a full disk must start, so it only warns. */
+  /** Whether the latest attempt to write the file failed. */
+  get hasFailed(): boolean {
+    return this.#hasFailed;
+  }
+
+  /**
+   * Writes the file unless it is in place: a cleaner may delete it, or a copy overwrite it. A member
+   * with a full disk must start, so it only warns.
+   */
   write(): void {
     const path = join(this.#directory, FILE);
-    if (this.#isWritten && existsSync(path)) return;
-    this.#isWritten = false;
+    this.#hasFailed = false;
+    if (hasSecret(path, this.#secret)) return;
     try {
+      mkdirSync(this.#directory, { recursive: true, mode: 0o700 });
       // A file that exists may be a link, or another user's.
       rmSync(path, { force: true });
       writeFileSync(path, this.#secret, { flag: 'wx', mode: 0o600 });
-      this.#isWritten = true;
     } catch (error) {
+      this.#hasFailed = true;
       this.#warn(
         `Commands on this machine cannot log in: ${(error as Error).message}. ` +
           'Set --local-secret-dir to a directory that the member can write to.',
@@ -78,7 +96,7 @@ export class LocalSecret {
   /** The value of `CHALLENGE_HEADER`. Undefined for a caller on another machine. */
   challenge(socket: Socket): string | undefined {
     if (!isOnOneMachine(socket)) return undefined;
-    if (!this.#isWritten) this.write();
+    this.write();
     const [nonce, ends] = [randomBytes(16).toString('hex'), endsOf(socket)];
     this.#answers.set(socket, `Local ${sign(this.#secret, 'caller', nonce, ends)}`);
     const directory = Buffer.from(this.#directory).toString('base64url');

@@ -1,7 +1,7 @@
 import { once } from 'node:events';
-import { mkdirSync, readFileSync, renameSync, statSync, symlinkSync, writeFileSync } from 'node:fs';
+import { readFileSync, renameSync, rmSync, statSync, symlinkSync, writeFileSync } from 'node:fs';
 import { type AddressInfo, connect, createServer, type Socket } from 'node:net';
-import { join } from 'node:path';
+import { dirname, join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
 import { temporaryDirectory } from '../../../test/support/directories.ts';
 import { answerChallenge, LocalSecret } from '../src/local-secret.ts';
@@ -61,10 +61,11 @@ it('does not answer a program that names a secret which it does not know', async
 
 it('follows no link', async () => {
   const { secret, path } = written();
+  const { caller, member } = await connection();
+  const challenge = secret.challenge(member)!;
   renameSync(path, `${path}.moved`);
   symlinkSync(`${path}.moved`, path);
-  const { caller, member } = await connection();
-  expect(await answerChallenge(caller, secret.challenge(member)!)).toBeUndefined();
+  expect(await answerChallenge(caller, challenge)).toBeUndefined();
 });
 
 it('is of no use between two machines', async () => {
@@ -91,13 +92,28 @@ it("replaces an earlier run's file with a private one", () => {
 
 it('warns if it cannot write, and tries again at the next challenge', async () => {
   const directory = join(written().directory, 'later');
+  writeFileSync(directory, '');
   const warnings: string[] = [];
   const secret = new LocalSecret(directory, (text) => warnings.push(text));
   secret.write();
-  expect(warnings).toEqual([expect.stringMatching(/ENOENT.*--local-secret-dir/)]);
-  mkdirSync(directory);
+  expect(warnings).toEqual([expect.stringMatching(/EEXIST.*--local-secret-dir/)]);
+  rmSync(directory);
   const { caller, member } = await connection();
   expect(secret.accepts(member, await answerChallenge(caller, secret.challenge(member)!))).toBe(
     true,
   );
+});
+
+it.each([
+  ['deleted', (path: string) => rmSync(path)],
+  ['deleted with its directory', (path: string) => rmSync(dirname(path), { recursive: true })],
+  ["overwritten by another run's", (path: string) => writeFileSync(path, Buffer.alloc(32))],
+  ['emptied', (path: string) => writeFileSync(path, '')],
+])('writes its file again once it was %s', async (_, damage) => {
+  const { secret, path } = written();
+  damage(path);
+  const { caller, member } = await connection();
+  const answer = await answerChallenge(caller, secret.challenge(member)!);
+  expect(secret.accepts(member, answer)).toBe(true);
+  expect(statSync(path).mode & 0o777).toBe(0o600);
 });
