@@ -1,7 +1,7 @@
 // In a protected cluster, only a caller that can read the member's secret administers.
 import { execFile } from 'node:child_process';
 import { once } from 'node:events';
-import { writeFileSync } from 'node:fs';
+import { mkdirSync, rmSync, writeFileSync } from 'node:fs';
 import { get } from 'node:http';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
@@ -12,6 +12,7 @@ import { memberEnvironment } from '../support/processes.ts';
 import { Redis } from '../support/redis.ts';
 import { Relay, splice } from '../support/relay.ts';
 import { until } from '../support/until.ts';
+import { hasMachines, startMachine } from './access-rules/machine.ts';
 
 const PASSWORD = ['--redis-password', 'a-password'];
 
@@ -117,7 +118,16 @@ it('bootstraps a waiting member, whose secret is in --local-secret-dir', async (
   });
   expect(await lockstep(admin, 'locks')).toMatchObject({ code: 0 });
   writeFileSync(join(directory, 'local-secret'), Buffer.alloc(32));
-  expect(await lockstep(admin, 'locks')).toMatchObject({ code: 1 });
+  expect(await lockstep(admin, 'locks')).toMatchObject({ code: 0 });
+
+  // Unlike a file, a directory in the secret's place stays.
+  rmSync(join(directory, 'local-secret'));
+  mkdirSync(join(directory, 'local-secret'));
+  await ask('/locks', '', undefined, waiting);
+  expect(await lockstep(admin, 'locks')).toEqual({
+    code: 1,
+    out: expect.stringContaining('cannot write its local secret'),
+  });
 });
 
 it('gives no lasting rights to a local program before the cluster is protected', async () => {
@@ -132,6 +142,16 @@ it('gives no lasting rights to a local program before the cluster is protected',
   expect(await lockstep(own.ports.admin, 'auth', 'enable')).toMatchObject({ code: 0 });
   expect((await ask('/api/auth', '', { action: 'disable' }, own)).status).toBe(403);
   expect(await lockstep(own.ports.admin, 'auth', 'disable')).toMatchObject({ code: 0 });
+});
+
+it.runIf(hasMachines)('says why the default Redis port refuses `lockstep lock`', async () => {
+  const machine = await startMachine();
+  writeFileSync(join(machine.directory, 'token'), 'a-token-for-consul');
+  const flags = ['--listen-consul=127.0.0.1:8500', '--consul-token-file=token'];
+  await machine.start([MAIN, 'serve', ...flags]).printed('is ready');
+  const lock = machine.start([MAIN, 'lock', 'job', '--', 'true']);
+  expect(await lock.ended()).toBe(1);
+  expect(lock.output()).toMatch(/DENIED .*--listen-redis.*LOCKSTEP_ENDPOINTS/);
 });
 
 it("reports Redis's protected mode, which is on by default", async () => {

@@ -1,6 +1,6 @@
 import { connect, isIP, type LookupFunction, type Socket } from 'node:net';
 import { type ConnectionOptions, connect as connectSecure, TLSSocket } from 'node:tls';
-import { type RespEncoding, RespParser, type RespValue } from './resp-parser.ts';
+import { ErrorReply, type RespEncoding, RespParser, type RespValue } from './resp-parser.ts';
 
 export { ErrorReply, type RespEncoding, type RespValue } from './resp-parser.ts';
 
@@ -44,6 +44,8 @@ export class RespClient {
   readonly #waiting: ((value: RespValue) => void)[] = [];
   readonly #parser: RespParser;
   #closed: Error | undefined;
+  /** A server that refuses the connection says why, unasked, and closes it. */
+  #denial: ErrorReply | undefined;
   /** Calls that are made together share one write. */
   #unsent = '';
   /** Runs once when the connection is lost or closed. */
@@ -62,7 +64,7 @@ export class RespClient {
       // A TLS port closes a plain connection without sending anything.
       const mayNeedTls = socket.bytesRead === 0 && !(socket instanceof TLSSocket);
       const hint = mayNeedTls ? '; if the port uses TLS, begin the address with rediss://' : '';
-      const error = failure ?? new Error(`the server closed the connection${hint}`);
+      const error = this.#denial ?? failure ?? new Error(`the server closed the connection${hint}`);
       this.#closed = error;
       for (const answer of this.#waiting.splice(0)) answer(error);
       this.onClose(failure);
@@ -113,6 +115,9 @@ export class RespClient {
   };
 
   #receive(chunk: Buffer): void {
-    for (const reply of this.#parser.push(chunk)) this.#waiting.shift()?.(reply);
+    for (const reply of this.#parser.push(chunk)) {
+      if (reply instanceof ErrorReply && reply.message.startsWith('DENIED ')) this.#denial = reply;
+      this.#waiting.shift()?.(reply);
+    }
   }
 }

@@ -122,6 +122,7 @@ function withNextStep(message: string): string {
       "or a tenant's secret in LOCKSTEP_SECRET"
     );
   }
+  if (message.startsWith('DENIED')) return `${message}; or set LOCKSTEP_ENDPOINTS to the etcd port`;
   const tenant = /^NOPERM tenant (\S+) does not own .*'$/.exec(message)?.[1];
   return tenant === undefined ? message : `${message}; begin the name with ${tenant}/`;
 }
