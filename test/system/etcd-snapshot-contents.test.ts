@@ -3,7 +3,7 @@
 // What the file of etcd's Snapshot call has of the other protocols, and for whom.
 import { spawnSync } from 'node:child_process';
 import { once } from 'node:events';
-import { writeFileSync } from 'node:fs';
+import { rmSync, writeFileSync } from 'node:fs';
 import { request } from 'node:http';
 import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
@@ -120,14 +120,30 @@ it("gives etcd's root no data that needs another login, and the gap shows before
 });
 
 const [HOST, OTHER_HOST] = HOSTS;
+const DEFAULTS = { LOCKSTEP_COUNT_FROM_ONE: undefined };
 const UNPROTECTED = '--redis-protected-mode=no';
 
 /** A member whose etcd port is on the network, and a client there. */
 async function startOnNetwork(flags: string[], redisHost = '127.0.0.1') {
   const machine = await startMachine();
-  await machine.start([MAIN, 'serve', `--listen-etcd=${HOST}:2379`, ...flags]).printed('is ready');
+  const serve = () =>
+    machine.start(
+      [MAIN, 'serve', '--data-dir=data', `--listen-etcd=${HOST}:2379`, ...flags],
+      DEFAULTS,
+    );
+  const member = serve();
+  await member.printed('is ready');
+  const run = (...words: string[]) => machine.start([MAIN, ...words]).succeeded();
   const dial = (host: string, port: number) => machine.dial({ user: 'nobody', host, port });
   return {
+    run,
+    async restore(): Promise<void> {
+      await run('snapshot', 'save', 'saved');
+      await member.stop();
+      rmSync(join(machine.directory, 'data'), { recursive: true });
+      await run('snapshot', 'restore', 'saved', '--data-dir=data');
+      await serve().printed('is ready');
+    },
     redis: (line: string) => redisCall(() => line.split(' '))(() => dial(redisHost, 6379)),
     async getsState(): Promise<boolean> {
       const socket = await dial(HOST, 2379);
@@ -154,6 +170,17 @@ describe.runIf(hasMachines)('a client of another machine', () => {
     expect(await redis('SET k v')).toBe(SERVED);
     expect(await getsState()).toBe(isWhole);
   });
+
+  it.each([true, false])(
+    'after a restore, lacks the state only if a deleted key was tracked: %s',
+    async (isTracked) => {
+      const { redis, run, restore, getsState } = await startOnNetwork([]);
+      if (isTracked) await run('track', 'k', '--protocol=redis');
+      expect([await redis('SET k v'), await redis('DEL k')]).toEqual([SERVED, SERVED]);
+      await restore();
+      expect(await getsState()).toBe(!isTracked);
+    },
+  );
 
   it.each(['GUARD HIGH stock 1 DEL absent', 'SCRIPT LOAD return'])(
     'does not get what %s has stored',

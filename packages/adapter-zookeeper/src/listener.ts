@@ -1,6 +1,7 @@
 import type { Socket } from 'node:net';
 import { TLSSocket } from 'node:tls';
 import {
+  admitPlacement,
   certificateNameOf,
   distinguishedNameOf,
   isAdministratorSocket,
@@ -153,6 +154,8 @@ function wireOf(socket: Socket, clientAuth: ClientAuth): Wire {
     port: socket.remotePort ?? 0,
     isSecure: socket instanceof TLSSocket,
     isTrusted: () => isTrustedSocket(socket),
+    mayPlaceMember: (address, authenticated) =>
+      admitPlacement(socket, 'zookeeper', address, authenticated) === undefined,
     certificateName,
     certificateAliases,
     commonName: isVerified ? certificateNameOf(socket) : undefined,

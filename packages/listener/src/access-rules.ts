@@ -118,6 +118,32 @@ export function mayJoinLockOf(cluster: ClusterAccess, protocol: string, caller: 
   return !cluster.logins.includes(protocol);
 }
 
+/** A request on a protocol's port to add a member, or to change a member's peer address. */
+export interface Placement {
+  /** The other protocols that have stored data, and for which `mayReadAllOf` does not hold. */
+  readonly unreadable: readonly string[];
+  /** Members send nothing to an address that has no peer certificate. */
+  readonly needsCertificate: boolean;
+  /** The caller is etcd's root, or has proved a ZooKeeper secret. */
+  readonly authenticated: boolean;
+  /** The peer port would serve a member at that address. */
+  readonly couldJoin: boolean;
+}
+
+/**
+ * The leader sends all protocols' data to a member's address. Any client can make itself etcd's
+ * root, so a login counts only where the peer port would serve that address anyway.
+ */
+export function placementRefusal(placement: Placement): string | undefined {
+  const { unreadable, needsCertificate, authenticated, couldJoin } = placement;
+  if (unreadable.length === 0 || needsCertificate || (authenticated && couldJoin)) return undefined;
+  return (
+    `a member at that address would receive the data of ${unreadable.join(', ')}, which this ` +
+    'client may not read; use the `lockstep` command as an administrator, or give the members ' +
+    '--peer-cert-file; see docs/reference/access.md'
+  );
+}
+
 /** Whether the admin port shows data to callers that are neither administrators nor tenants. */
 export const isAdminDataOpen = (cluster: ClusterAccess, openAdmin: boolean): boolean =>
   openAdmin && !isProtected(cluster);

@@ -9,6 +9,7 @@ import {
   mayJoinLockOf,
   mayReadAllOf,
   type PortAccess,
+  placementRefusal,
   portRefusal,
 } from './access-rules.ts';
 import { callerOn, describeSocket } from './trust.ts';
@@ -22,6 +23,13 @@ export interface AccessPolicy {
   isInformed(): boolean;
   /** By the flag that sets the address. Undefined for a port that serves no data. */
   readonly ports: ReadonlyMap<string, PortAccess>;
+  /** Without it, any client that may administer may also place a member. */
+  readonly members?: {
+    /** The protocols whose data a new member receives. */
+    usedProtocols(): readonly string[];
+    readonly needCertificate: boolean;
+    couldJoinFrom(peerAddress: string): boolean;
+  };
   /** It must bound what it logs. */
   onRefusal(text: string): void;
 }
@@ -107,3 +115,24 @@ export function mayReadProtocol(socket: Socket, protocol: string): boolean {
 /** Whether a client of another protocol's port may take a lock in this protocol too. */
 export const mayLockIn = (socket: Socket, protocol: string): boolean =>
   mayJoinLockOf(clusterAccess(), protocol, callerOn(socket));
+
+/** Why a client of `protocol` may not give a member this peer address. It logs the refusal. */
+export function admitPlacement(
+  socket: Socket,
+  protocol: string,
+  peerAddress: string,
+  authenticated: boolean,
+): string | undefined {
+  if (policy?.members === undefined) return undefined;
+  const { members } = policy;
+  const refusal = placementRefusal({
+    unreadable: members
+      .usedProtocols()
+      .filter((name) => name !== protocol && !mayReadProtocol(socket, name)),
+    needsCertificate: members.needCertificate,
+    authenticated,
+    couldJoin: members.couldJoinFrom(peerAddress),
+  });
+  if (refusal !== undefined) policy.onRefusal(`Refused ${describeSocket(socket)}: ${refusal}.`);
+  return refusal;
+}

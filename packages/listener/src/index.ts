@@ -22,6 +22,7 @@ export { certificateFields, type Element as DerElement, elementsOf } from './der
 export { dismissCrowd, onDismissal } from './dismissals.ts';
 export {
   admit,
+  admitPlacement,
   clusterAccess,
   enforceAccess,
   isTrustedSocket,

@@ -3,16 +3,18 @@ import {
   type ClusterAccess,
   enforceAccess,
   type PortAccess,
+  portRefusal,
   RefusalLog,
   reviewAccess,
 } from '@lockstep/listener';
 import { backgroundSink, type Replica } from '@lockstep/replica';
 import type { StateView } from '@lockstep/state-machine';
 import { tenantsOf } from '@lockstep/tenants';
-import { addressesOf, isWildcard, parseAddress } from '../settings/option-value.ts';
+import { addressesOf, isLoopback, isWildcard, parseAddress } from '../settings/option-value.ts';
 import type { Settings } from '../settings/settings.ts';
 import type { ZooCfg } from '../settings/zoo-cfg.ts';
 import type { Registration } from './registration.ts';
+import { usedProtocols } from './used-protocols.ts';
 
 /** A busy member compares its logins and ACLs this often, and not after each transaction. */
 const REVIEW_MS = 50;
@@ -68,6 +70,14 @@ export function portAccessOf({ adapters, settings, unnamedPorts }: AccessSetting
   }));
 }
 
+function couldJoinFrom(given: AccessSettings, cluster: ClusterAccess, address: string): boolean {
+  const isLocal = isLoopback(address);
+  if (!isLocal && addressesOf(given.settings['listen-peer']).every(isLoopback)) return false;
+  const port = portAccessOf(given).find(({ name }) => name === 'peer');
+  const caller = { isLocal, isNamedAdministrator: false, hasCertificate: false };
+  return port === undefined || portRefusal(cluster, port, caller) === undefined;
+}
+
 /** Call it before any port opens. `replica` returns undefined until the member's data is loaded. */
 export function startAccessPolicy(
   given: AccessSettings,
@@ -76,10 +86,17 @@ export function startAccessPolicy(
 ): () => ClusterAccess {
   const refusals = new RefusalLog(warn, () => performance.now());
   const cluster = (): ClusterAccess => clusterAccessOf(given, replica()?.state);
+  const protocols = given.adapters.map(({ adapter }) => adapter);
   enforceAccess({
     cluster,
     isInformed: () => replica() !== undefined && replica()!.joined,
     ports: new Map(portAccessOf(given).map((port) => [`--listen-${port.name}`, port])),
+    members: {
+      // Clients are served only once the data is loaded.
+      usedProtocols: () => usedProtocols(replica()!.state, protocols),
+      needCertificate: given.settings['peer-cert-file'] !== '',
+      couldJoinFrom: (address) => couldJoinFrom(given, cluster(), address),
+    },
     onRefusal: (text) => refusals.add(text),
   });
   return cluster;

@@ -2,11 +2,10 @@
 // cluster uses. The save still succeeds, because a rollback to etcd needs it. So the member raises
 // an alarm, which shows the gap while the data still exists.
 import { etcdAdapter } from '@lockstep/adapter-etcd';
-import { redisAdapter } from '@lockstep/adapter-redis';
 import type { Alarm } from '@lockstep/admin/api';
 import type { Clock } from '@lockstep/model';
-import type { StateView } from '@lockstep/state-machine';
-import type { MemberContext, Registration } from './registration.ts';
+import type { MemberContext } from './registration.ts';
+import { usedProtocols } from './used-protocols.ts';
 
 /** A nightly job keeps the alarm raised. */
 const ALARM_MS = 25 * 3_600_000;
@@ -23,10 +22,7 @@ export function otherProtocolsOf(
   let savedMs = 0;
   monitor.addCheck(() => (clock.monotonicMs() - savedMs < ALARM_MS ? alarms : []));
   return {
-    used: () =>
-      protocols
-        .filter((one) => one.name !== etcdAdapter.name && isUsed(replica.state, one))
-        .map(({ name }) => name),
+    used: () => usedProtocols(replica.state, protocols).filter((name) => name !== etcdAdapter.name),
     saved(unreadable) {
       alarms = [];
       if (unreadable.length === 0) return;
@@ -42,25 +38,4 @@ export function otherProtocolsOf(
       log.warn(`${reason} ${REMEDY}`);
     },
   };
-}
-
-/** Deleted keys count too, because the state can keep their earlier values. */
-function isUsed(state: StateView, { name, extension }: Registration['adapter']): boolean {
-  return (
-    extension.keyspaces.some(
-      (one) => state.lastRevision(one) + state.size(one) + state.lockCounts(one).waiters > 0,
-    ) ||
-    extension.leaseKinds?.some(({ kind }) => state.leaseCount(kind) > 0) ||
-    (name === redisAdapter.name && hasFences(state))
-  );
-}
-
-/** Redis's fences are in no keyspace. */
-function hasFences(state: StateView): boolean {
-  let isFound = false;
-  state.fences(() => {
-    isFound = true;
-    return false;
-  });
-  return isFound;
 }

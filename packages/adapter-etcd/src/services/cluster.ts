@@ -21,7 +21,7 @@ import type {
 } from '../gen/rpc.ts';
 import type { EtcdServer } from '../local/server.ts';
 import { type Call, type Done, rpcError } from '../wire/call.ts';
-import { type EtcdErrorName, etcdErrorOf } from '../wire/errors.ts';
+import { type EtcdErrorName, etcdErrorOf, StatusCode } from '../wire/errors.ts';
 import { memberMessage } from '../wire/member-message.ts';
 
 const REFUSALS: Readonly<Record<ChangeRefusal, EtcdErrorName>> = {
@@ -62,12 +62,13 @@ export class ClusterService {
     else answer();
   }
 
-  memberAdd(request: MemberAddRequest, _call: Call, done: Done<MemberAddResponse>): void {
+  memberAdd(request: MemberAddRequest, call: Call, done: Done<MemberAddResponse>): void {
     const peerAddress = peerAddressOf(request.peerURLs, this.#server.settings.peerScheme);
     if (peerAddress === undefined) {
       done(rpcError('BAD_MEMBER_URLS'));
       return;
     }
+    if (!this.#mayPlace(call, peerAddress, done)) return;
     const etcdId = newEtcdId(this.#server.ports.random);
     const add = { kind: 'add', etcdId, peerAddress, learner: request.isLearner } as const;
     this.#change(add, done, (response) => ({
@@ -88,11 +89,20 @@ export class ClusterService {
     this.#changeOne(request.ID, (member) => ({ kind: 'promote', member }), done);
   }
 
-  memberUpdate(request: MemberUpdateRequest, _call: Call, done: Done<MemberUpdateResponse>): void {
+  memberUpdate(request: MemberUpdateRequest, call: Call, done: Done<MemberUpdateResponse>): void {
     const peerAddress = peerAddressOf(request.peerURLs, this.#server.settings.peerScheme);
+    if (peerAddress !== undefined && !this.#mayPlace(call, peerAddress, done)) return;
     const change = (member: number): MembershipChange | undefined =>
       peerAddress === undefined ? undefined : { kind: 'update', member, peerAddress };
     this.#changeOne(request.ID, change, done);
+  }
+
+  /** Answers the call if not. While authentication is on, only root gets this far. */
+  #mayPlace<S>({ connection }: Call, peerAddress: string, done: Done<S>): boolean {
+    const refusal = connection?.admitPlacement?.(peerAddress, this.#server.identity.enabled);
+    if (refusal === undefined) return true;
+    done({ code: StatusCode.PermissionDenied, message: `lockstep: ${refusal}` });
+    return false;
   }
 
   /**

@@ -1,5 +1,6 @@
 import type { Socket } from 'node:net';
 import {
+  admitPlacement,
   certificateNameOf,
   httpBytesOf,
   isAdministratorSocket,
@@ -27,6 +28,7 @@ export function register(server: EtcdServer, socket: Socket): ClientConnection {
   connection.isAdministrator = isAdministratorSocket(socket);
   connection.mayLockIn = (protocol) => mayLockIn(socket, protocol);
   connection.mayReadProtocol = (protocol) => mayReadProtocol(socket, protocol);
+  connection.admitPlacement = (address, isRoot) => admitPlacement(socket, 'etcd', address, isRoot);
   if (connection.isAdministrator) server.identity.gate.exempt(connection.client);
   connections.set(socket, connection);
   connection.client.mayHangUp = true;

@@ -44,6 +44,8 @@ export class ClientConnection {
   isAdministrator = false;
   /** Whether a snapshot may give its client this protocol's data. */
   mayReadProtocol: ((protocol: string) => boolean) | undefined;
+  /** Why its client may not give a member this peer address. */
+  admitPlacement: ((peerAddress: string, isRoot: boolean) => string | undefined) | undefined;
   mayLockIn: ((protocol: string) => boolean) | undefined;
   /** Why the access rules refuse its calls. Health checks and metrics are still answered. */
   refusal: string | undefined;

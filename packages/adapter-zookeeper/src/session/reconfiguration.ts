@@ -67,7 +67,12 @@ function changesOf(session: Caller, request: ReconfigRequest): MembershipChange[
   const acl = findNode(state, CONFIG_PATH)?.acl ?? [];
   if (!permits(acl, Permission.Write, session)) return ErrorCode.NoAuth;
   const client = { trusted: session.wire.isTrusted?.(), authenticated: provedSecret(session, acl) };
-  return mayAdminister(client, isProtected) ? changes : ErrorCode.NoAuth;
+  const isAllowed = (change: MembershipChange): boolean =>
+    !('peerAddress' in change) ||
+    session.wire.mayPlaceMember?.(change.peerAddress, client.authenticated) !== false;
+  return mayAdminister(client, isProtected) && changes.every(isAllowed)
+    ? changes
+    : ErrorCode.NoAuth;
 }
 
 /** A digest identity is only a claim, so it does not name the caller. */

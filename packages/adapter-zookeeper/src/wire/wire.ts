@@ -13,6 +13,8 @@ export interface Wire {
   readonly isAdministrator?: boolean | undefined;
   /** See `isTrustedSocket`. It changes when a protocol gets a login. */
   isTrusted?(): boolean;
+  /** Whether its client may give a member this peer address; see `admitPlacement`. */
+  mayPlaceMember?(peerAddress: string, authenticated: boolean): boolean;
   /** Writes all chunks together. The caller must not modify them afterwards. */
   write(chunks: readonly Uint8Array[]): void;
   /** Closes once everything written is sent. */
