@@ -72,8 +72,8 @@ export class LocalSecret {
   }
 
   /**
-   * Writes the file unless it is in place: a cleaner may delete it, or a copy overwrite it. A member
-   * with a full disk must start, so it only warns.
+   * Writes the file unless it is in place: a cleaner may delete it, or a copy overwrite it.
+   * A member with a full disk must start, so it only warns.
    */
   write(): void {
     const path = join(this.#directory, FILE);
