@@ -37,8 +37,9 @@ const put = (key: string, value: string, lease = 0n) => ({
 });
 const words = (name: string, owner: string) => ['LOCK', 'HOLD', name, owner, 'PX', 600_000];
 const hold = (name: string, owner = 'a') => redis.call(...words(name, owner)) as Promise<number>;
-const bridge = (...rest: string[]) =>
-  lockstep('bridge', 'add', ...rest, '--admin', `127.0.0.1:${member.ports.admin}`);
+const admin = (...rest: string[]) =>
+  lockstep(...rest, '--admin', `127.0.0.1:${member.ports.admin}`);
+const bridge = (...rest: string[]) => admin('bridge', 'add', ...rest);
 
 async function queueOf(name: string) {
   const { kvs } = await etcd.call(KV.range, { key: b(`${name}/`), rangeEnd: b(`${name}0`) });
@@ -135,6 +136,46 @@ it('lets no bridge take half of a hold, and ends a wait that a bridge has overta
   expect((await bridge('late', '--redis', 'elsewhere')).code).toBe(0);
   expect(await redis.call('LOCK', 'RELEASE', 'late', 'a')).toBe(1);
   expect([await reply, await queueOf('late')]).toEqual([null, {}]);
+});
+
+it('takes the Redis lock too if only the etcd prefix is bridged', async () => {
+  await bridge('far', '--redis', 'near');
+  const lease = await etcd.grant(600);
+  const setNx = (key: string) => redis.call('SET', key, 'poller', 'NX', 'PX', 600_000);
+  await setNx('far');
+  expect(await join('far', lease)).toBeUndefined();
+  await redis.call('DEL', 'far');
+  const token = await join('far', lease);
+  expect(await redis.call('FENCE', 'far', 'joiner')).toBe(token);
+  expect([await setNx('far'), await setNx('near')]).toEqual([null, null]);
+  await etcd.revoke(lease);
+  expect(await setNx('far')).toBe('OK');
+});
+
+it('does not report half a hold as held, if the bridge is removed during the wait', async () => {
+  await bridge('unbound');
+  await hold('unbound');
+  const { reply } = await waitFor('unbound');
+  expect((await admin('bridge', 'remove', 'unbound')).code).toBe(0);
+  await redis.call('LOCK', 'RELEASE', 'unbound', 'a');
+  expect(await redis.call('LOCK', 'TURN', 'unbound', (await reply)!)).toEqual(['lost']);
+});
+
+it('shows the Redis key of a hold at the etcd port as a lock, and not as a setting', async () => {
+  await admin('track', '--protocol', 'redis', 'app:');
+  const lease = await etcd.grant(600);
+  const token = await join('app:lead', lease);
+  // Some lock libraries take a key without a TTL for the remains of a crash.
+  expect(await redis.call('TTL', 'app:lead')).toBeGreaterThan(0);
+  await etcd.revoke(lease);
+  await admin('rollback', '--protocol', 'redis', 'app:*', '--to', `${token}`, '--yes');
+  expect(await redis.call('EXISTS', 'app:lead')).toBe(0);
+});
+
+it('names the copy that RENAME leaves of such a key, instead of waiting for it', async () => {
+  await join('moved', await etcd.grant(600));
+  await redis.call('RENAME', 'moved', 'copy');
+  expect(String(await hold('copy'))).toContain("the redis key 'copy' has data");
 });
 
 it('refuses what would skip the check of logins, or give half a hold', async () => {

@@ -497,8 +497,29 @@ describe.runIf(isLinux)('a name that the two protocols do not share', () => {
 
   it('is refused where a bridge would be left out', async () => {
     await site.admin('bridge', 'add', 'far', '--redis', 'near');
-    await expectRefusal(['lock', 'far'], site.at('redis'), /belongs to the bridged lock 'far'/);
+    const advice =
+      /belongs to the bridged lock 'far'. Ask at the etcd port: set LOCKSTEP_ENDPOINTS/;
+    await expectRefusal(['lock', 'far'], site.at('redis'), advice);
     await expectRefusal(['lock', 'far/below'], site.at('etcd'), /the bridged lock 'far'/);
+  });
+
+  it.each(PORTS)('is not half held if its bridge is removed during a wait at %s', async (way) => {
+    const name = `unbound-${way}`;
+    await site.admin('bridge', 'add', name);
+    const [own, other] = way === 'etcd' ? ['a library', 'SET NX'] : ['LOCK ACQUIRE', 'a library'];
+    const first = await HOLDERS[own]!(site, name);
+    const { waiter } = await site.queued(name, () => hold('lock', name, site.at(way)));
+    await site.admin('bridge', 'remove', name);
+    const second = await HOLDERS[other]!(site, name);
+    await first.release();
+    if (way === 'etcd') {
+      expect([await waiter.exit, waiter.stdout]).toEqual([1, '']);
+      expect(waiter.stderr).toContain('removed during the wait. Run the command again');
+      return;
+    }
+    await expect.poll(() => site.client.list(`${name}/`), { timeout: 60_000 }).toHaveLength(2);
+    await second.release();
+    expect(await waiter.token()).toBeGreaterThan(second.token);
   });
 
   it.each([

@@ -65,7 +65,7 @@ export type { Setting } from './contract/setting.ts';
 export type { ApplyStep } from './contract/step.ts';
 export * from './contract.ts';
 export { JOINT_ENDED } from './joint/joint-writes.ts';
-export { acquireAtQueue, planJoint } from './joint/plan.ts';
+export { acquireAtQueue, JOINT_TTL_MS, planJoint } from './joint/plan.ts';
 export { isTied, jointHoldAt, TIES as JOINT_TIES } from './joint/ties.ts';
 export { listLeaseKeys, listLeases } from './lease/lease-listing.ts';
 export { lastRenewalOf } from './lease/renewal.ts';

@@ -1,6 +1,6 @@
 // Puts a contender's key as part of a joint hold, as soon as the name's Redis lock is granted.
 import { type ByteString, LeaseKind, SINCE, toByteString } from '@lockstep/model';
-import { acquireAtQueue, type Procedure, planJoint } from '@lockstep/state-machine';
+import { acquireAtQueue, isTied, type Procedure, planJoint } from '@lockstep/state-machine';
 import { accessOf } from '../state/auth/keyspaces.ts';
 import { refusePut } from '../state/auth/operation-access.ts';
 import { ETCD } from '../state/keyspace.ts';
@@ -40,9 +40,13 @@ export const joinProcedure: Procedure<Join, JoinResult | Failure> = {
     const error = refusePut(access, tx, put, tx) ?? checkLease(access, tx, put);
     if (error !== undefined) return failure(error);
     const { key } = put;
-    if (tx.get(ETCD, key) !== undefined) return { kind: 'accepted', isRepeat: true };
     const name = key.slice(0, key.lastIndexOf('/'));
     const plan = planJoint(tx, name, 'queue', access.tenant);
+    if (tx.get(ETCD, key) !== undefined) {
+      if (plan.kind === 'alone' || isTied(tx, ETCD, key))
+        return { kind: 'accepted', isRepeat: true };
+      return refused(`the bridge of '${name}' was removed during the wait`);
+    }
     if (plan.kind === 'alone') {
       applyPut(tx, put);
       return { kind: 'accepted', isRepeat: false };
@@ -53,7 +57,7 @@ export const joinProcedure: Procedure<Join, JoinResult | Failure> = {
     if (plan.kind === 'refused') return plan;
     const lease = tx.leaseById(LeaseKind.Etcd, put.leaseId)!.handle;
     const claim = { key, value: toByteString(put.value), lease };
-    const outcome = acquireAtQueue(tx, plan.key, name, owner, claim);
+    const outcome = acquireAtQueue(tx, plan, name, owner, claim);
     if (outcome.kind === 'queue-full') return refused(`the queue of '${name}' is full`);
     if (outcome.kind === 'wrong-type') return refused(`the redis key '${name}' is not a string`);
     const isNew = outcome.kind === 'queued' && outcome.waiter.since === tx.time;

@@ -75,6 +75,7 @@ export class Contender {
       let position = await this.#join();
       const place = this.#place!;
       let dueAt: number | undefined;
+      let mustAskAgain = false;
       while (isIntact(place)) {
         const blockers = position?.ahead.map((older) => blockersOf(claim, older));
         const busy = place.isFirst ? -1 : blockers?.findIndex(({ length }) => length > 0);
@@ -91,6 +92,12 @@ export class Contender {
           await this.#change(place, busy, blockers![busy]!, position!);
           place.lease.prepare();
           position = undefined;
+          mustAskAgain = claim.jointOwner !== undefined;
+        } else if (mustAskAgain) {
+          // The member refuses if a bridge stood for the Redis lock, and was removed meanwhile.
+          mustAskAgain = false;
+          const { createRevision } = await this.#joinJointly(place);
+          if (createRevision !== place.token) place.removed = claim.names[0];
         } else {
           if (position?.refusal) throw position.refusal;
           place.isFirst = isExclusive(claim);

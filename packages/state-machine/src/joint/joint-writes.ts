@@ -33,7 +33,8 @@ export class JointWrites implements JointPart {
     const tx = this.#tx;
     if (lease !== NO_LEASE && tx.lease(lease) === undefined) return false;
     const place = placeKindOf(tx, keyspace.id) as KeyPlace;
-    return planAt(tx, place, queuePlaceOf(tx)!, name, key ? 'queue' : 'key').kind === 'joint';
+    const plan = planAt(tx, place, queuePlaceOf(tx)!, name, key ? 'queue' : 'key');
+    return plan.kind === 'joint' && !plan.mustPoll;
   }
 
   enqueue(keyspace: AnyKeyspace, name: ByteString, claim: JointClaim): void {

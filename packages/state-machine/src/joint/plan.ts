@@ -14,7 +14,11 @@ import type {
 import { type AcquireOutcome, acquireLock } from '../lock/lock-table.ts';
 
 export type JointPlan =
-  | { readonly kind: 'joint'; readonly key: KeyPlace }
+  /**
+   * `mustPoll`: a bridge may refuse the queue's record. That must undo the request itself, and not
+   * the release that would serve it as a waiter.
+   */
+  | { readonly kind: 'joint'; readonly key: KeyPlace; readonly mustPoll: boolean }
   /** The lock at the place that was asked is all that the caller's name stands for. */
   | { readonly kind: 'alone' }
   | { readonly kind: 'refused'; readonly why: ByteString };
@@ -60,28 +64,31 @@ export function planAt(
   const atQueue = lockPlaceAt(reader, queue.keyspace, name)?.lock.name;
   const bridged = (place: PlaceKind, lock: ByteString): JointPlan =>
     refused(`in ${place.name}, '${name}' belongs to the bridged lock '${lock}'`);
-  if (atQueue !== undefined) {
-    if (atKey === atQueue || (asked === 'queue' && atKey === undefined)) return ALONE;
-    return asked === 'key' ? bridged(queue, atQueue) : bridged(key, atKey!);
-  }
-  // The token is then the bridge's ticket, which only a client of the key place learns.
+  if (atQueue !== undefined && atKey === atQueue) return ALONE;
+  // Only a client of the bridged place has a record that the bridge queues, and learns its ticket.
+  if (atQueue !== undefined && asked === 'key') return bridged(queue, atQueue);
   if (atKey !== undefined && asked === 'queue') return bridged(key, atKey);
-  const above = queue.joint!.bridgedAbove(reader, name);
-  if (above !== undefined) return bridged(queue, above);
+  const above = atQueue === undefined ? queue.joint!.bridgedAbove(reader, name) : undefined;
+  if (above !== undefined) return refused(`'${name}' lies below the bridged lock '${above}'`);
   const record = atKey === undefined ? reader.get(key.keyspace, name) : undefined;
   if (record !== undefined && key.joint!.isData(reader, name, record)) {
     return refused(`the ${key.name} key '${name}' has data, and the lock needs that key`);
   }
-  return { kind: 'joint', key };
+  return { kind: 'joint', key, mustPoll: atQueue !== undefined };
 }
 
 /** A client of the queue place repeats its request every second, and keeps its position so long. */
 const WAIT_MS = 10_000;
 
-/** The lock has no lifetime of its own: it ends with the queue's record, which has the lease. */
+/**
+ * The TTL of a lock that ends with the queue's record, which has the lease: 100 years. A key
+ * without a TTL would pass for a setting in a rollback. Some lock libraries also delete such a key.
+ */
+export const JOINT_TTL_MS: number = 100 * 365 * 86_400_000;
+
 export function acquireAtQueue(
   tx: Transaction,
-  { keyspace, joint }: KeyPlace,
+  { key: { keyspace, joint }, mustPoll }: Extract<JointPlan, { kind: 'joint' }>,
   name: ByteString,
   owner: ByteString,
   claim: JointClaim,
@@ -92,11 +99,11 @@ export function acquireAtQueue(
   const waiters = tx.waiterCount(keyspace, name);
   const outcome = acquireLock(tx, keyspace, name, {
     owner,
-    ttlMs: 0,
+    ttlMs: JOINT_TTL_MS,
     lease: NO_LEASE,
     meta: joint!.metaOf(claim.value),
     joint: claim,
-    wait: { deadline: tx.time + WAIT_MS, queueMax: joint!.queueMax(tx) },
+    wait: mustPoll ? undefined : { deadline: tx.time + WAIT_MS, queueMax: joint!.queueMax(tx) },
   });
   if (tx.waiterCount(keyspace, name) > waiters) joint!.queued(tx, name, owner);
   return outcome;

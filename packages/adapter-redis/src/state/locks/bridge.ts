@@ -1,6 +1,6 @@
 import { type ByteString, NO_LEASE, SINCE } from '@lockstep/model';
 import type { KeyPlace, StateReader, Transaction } from '@lockstep/state-machine';
-import { BRIDGE_POLLERS_MAX, closeLock, lockPlaceAt } from '@lockstep/state-machine';
+import { BRIDGE_POLLERS_MAX, closeLock, JOINT_TTL_MS, lockPlaceAt } from '@lockstep/state-machine';
 import { dropElements } from '../collections.ts';
 import type { Execution } from '../command.ts';
 import { isForwarding } from '../forwarding.ts';
@@ -111,7 +111,8 @@ function placeOf(db: number): KeyPlace {
     joint: {
       database: db,
       isData: (reader, key, { value, deadline, lease }) =>
-        deadline === 0 &&
+        // RENAME and SWAPDB can leave a copy of a joint hold's key, with its deadline.
+        (deadline === 0 || deadline - reader.time > JOINT_TTL_MS / 2) &&
         lease === NO_LEASE &&
         !keyspace.lock!.isClaimed!(value as RedisValue) &&
         reader.lockNote(keyspace, key) === undefined,

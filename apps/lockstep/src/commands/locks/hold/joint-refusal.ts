@@ -9,6 +9,19 @@ const TOO_OLD = /^ERR unknown subcommand|lockstep\.Client|need feature level/;
 const OTHER_REDIS = /^ERR unknown command/;
 const REFUSED = /^(?:NOHOLD|lockstep: no joint hold:) (.*)/s;
 
+/** The next step for a cause; the first match applies. */
+const STEPS: readonly (readonly [RegExp, string])[] = [
+  [/^in etcd,/, 'Ask at the etcd port: set LOCKSTEP_ENDPOINTS and not LOCKSTEP_REDIS'],
+  [/^in redis/, 'Ask at the Redis port: set LOCKSTEP_REDIS and not LOCKSTEP_ENDPOINTS'],
+  [
+    /^etcd's keys/,
+    "Log in at the etcd port: set LOCKSTEP_ENDPOINTS and not LOCKSTEP_REDIS, and name etcd's user",
+  ],
+  [/^Redis's keys/, 'Log in at the Redis port: set LOCKSTEP_REDIS and LOCKSTEP_REDIS_PASSWORD'],
+  [/^the bridge of/, 'Run the command again'],
+  [/^the \S+ key '/, 'Rename the lock or that key'],
+];
+
 export function explainJointRefusal(error: unknown, name: string): unknown {
   if (!(error instanceof Error)) return error;
   // That flag would narrow the hold to the Redis lock.
@@ -19,14 +32,15 @@ export function explainJointRefusal(error: unknown, name: string): unknown {
   const cannot = `cannot take '${name}' as both an etcd and a Redis lock`;
   if (TOO_OLD.test(error.message)) {
     const cause = `that needs a Lockstep cluster at feature level ${SINCE.jointHolds}`;
-    return new Error(`${cannot}: ${cause}. Finish its upgrade, or ${ONE_LOCK}.`);
+    const step = "Use the older release's command until the upgrade is finished";
+    return new Error(`${cannot}: ${cause}. ${step}, or ${ONE_LOCK}.`);
   }
   if (OTHER_REDIS.test(error.message)) {
     const cause = 'the Redis address is not a Lockstep member, or it forwards to another Redis';
     return new Error(`${cannot}: ${cause}. Set LOCKSTEP_REDIS or LOCKSTEP_ENDPOINTS, or cut over.`);
   }
   const cause = REFUSED.exec(error.message)?.[1];
-  return cause === undefined
-    ? error
-    : new Error(`${cannot}: ${cause}. Change that, or ${ONE_LOCK}.`);
+  if (cause === undefined) return error;
+  const step = STEPS.find(([pattern]) => pattern.test(cause))?.[1] ?? 'Change that';
+  return new Error(`${cannot}: ${cause}. ${step}, or ${ONE_LOCK}.`);
 }
