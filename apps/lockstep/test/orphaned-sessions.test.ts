@@ -1,4 +1,5 @@
 import { OrphanedSessions } from '@lockstep/adapter-consul';
+import { FEATURE_LEVEL } from '@lockstep/model';
 import { encodeAddMember, encodeRemoveMember } from '@lockstep/state-machine';
 import { expect, it } from 'vitest';
 import { orphanAlarms } from '../src/adapters/consul.ts';
@@ -6,7 +7,7 @@ import { operatedMember } from './operated-member.ts';
 
 /** A member with a second one, `n2`. Sessions are created in the name of `n2`. */
 async function start() {
-  const member = await operatedMember();
+  const member = await operatedMember([], {}, FEATURE_LEVEL);
   const { cluster, consul, replica } = member;
   const orphans = new OrphanedSessions();
   cluster.addCheck(() => orphanAlarms(orphans, replica.state));

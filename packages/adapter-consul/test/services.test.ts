@@ -2,7 +2,7 @@
 
 import { once } from 'node:events';
 import { request } from 'node:http';
-import { BinaryReader, BinaryWriter, UnknownFormatError } from '@lockstep/model';
+import { BinaryReader, BinaryWriter, FEATURE_LEVEL, UnknownFormatError } from '@lockstep/model';
 import { encodeSetOption, QUOTA_OPTION } from '@lockstep/state-machine';
 import { tenantsOf, usageOf } from '@lockstep/tenants';
 import { addTenant, type TenantOptions } from '@lockstep/tenants/testing';
@@ -34,7 +34,7 @@ const web = (more: object = {}) => ({
 });
 
 async function withService(more: object = {}) {
-  const port = await openPort({}, 4);
+  const port = await openPort({}, FEATURE_LEVEL);
   expect((await port.ask(REGISTER, web(more))).status).toBe(200);
   const statusOf = async (id = 'service:w1') => (await port.json('GET agent/checks'))[id]?.Status;
   return { ...port, statusOf };
@@ -156,7 +156,7 @@ describe('a session with a check', () => {
 
 it('logs each refused registration, because clients may ignore the reply', async () => {
   const lines: string[] = [];
-  const { ask } = await openPort({ logRefusal: (line) => lines.push(line) }, 4);
+  const { ask } = await openPort({ logRefusal: (line) => lines.push(line) }, FEATURE_LEVEL);
   await ask(REGISTER, web());
   await ask(REGISTER, web({ Address: '10.0.0.2' }));
   await ask(REGISTER, web({ ID: 'w2', Check: { HTTP: 'http://web.invalid', Interval: '9s' } }));
@@ -187,7 +187,7 @@ describe('an id', () => {
   });
 
   it.runIf(process.platform === 'linux')("has its client's address if it names none", async () => {
-    const { server, json } = await openPort({}, 4);
+    const { server, json } = await openPort({}, FEATURE_LEVEL);
     async function from(localAddress: string, what: string, body: object): Promise<number> {
       const place = { host: '127.0.0.1', port: server.port, localAddress, agent: false };
       const sent = request({ ...place, method: 'PUT', path: `/v1/agent/${what}/register` });
@@ -200,13 +200,16 @@ describe('an id', () => {
     ] as const) {
       const statuses = [];
       for (const last of [2, 3, 2]) statuses.push(await from(`127.0.0.${last}`, what, body));
-      expect(statuses).toEqual([200, 409, 200]);
+      expect(statuses).toEqual([200, 200, 200]);
     }
-    expect(await json('GET catalog/service/a')).toMatchObject([{ Address: '127.0.0.2' }]);
+    expect(await json('GET catalog/service/a')).toMatchObject([
+      { Address: '127.0.0.2' },
+      { Address: '127.0.0.3' },
+    ]);
   });
 
   it('may have any characters, and stays apart from similar ones', async () => {
-    const { ask, json } = await openPort({}, 4);
+    const { ask, json } = await openPort({}, FEATURE_LEVEL);
     const ids = ['a', 'a b', 'a%20b', 'a\n', 'ä"<', '__proto__'];
     for (const ID of ids) await ask(REGISTER, web({ ID, Name: ID, Tags: [ID] }));
     for (const ID of ids) {
@@ -238,7 +241,7 @@ it('wakes only the queries whose result changes, also by a removal', async () =>
 });
 
 it('refuses what it would not do, and stores nothing', async () => {
-  const { ask, replica } = await openPort({}, 4);
+  const { ask, replica } = await openPort({}, FEATURE_LEVEL);
   const probes = [
     'HTTP',
     'tcp',
@@ -348,7 +351,7 @@ it('shows services and checks to the admin port, which can remove them', async (
 describe('a tenant', () => {
   const own = (name: string) => web({ Name: `${name}/api`, ID: `${name}/1` });
   async function twoTenants(options: TenantOptions = {}) {
-    const port = await openPort({}, 4);
+    const port = await openPort({}, FEATURE_LEVEL);
     const as = async (name: string, given?: TenantOptions) => {
       const { secret } = await addTenant(port.replica, name, given);
       return (line: string, body?: unknown) => port.ask(line, body, { 'X-Consul-Token': secret });

@@ -18,7 +18,13 @@ describe('metrics', () => {
         leader: 1,
       };
     };
-    const state = { revision: 1, liveBytes: 0, option: () => 0 };
+    const state = {
+      revision: 1,
+      liveBytes: 0,
+      memoryBytes: 0,
+      memoryLimitBytes: 0,
+      option: () => 0,
+    };
     const replica = { status, state } as unknown as Replica;
     const metrics = new Metrics(replica);
     const first = metrics.text();
@@ -39,7 +45,13 @@ describe('metrics', () => {
       setImmediate(() => turns++);
       return { term: turns, commitIndex: turns, appliedIndex: 1, logBytes: 0, pendingCommands: 0 };
     };
-    const state = { revision: 1, liveBytes: 0, option: () => 0 };
+    const state = {
+      revision: 1,
+      liveBytes: 0,
+      memoryBytes: 0,
+      memoryLimitBytes: 0,
+      option: () => 0,
+    };
     const text = await new Metrics({ status, state } as unknown as Replica).text();
     const read = (name) => Number(new RegExp(`^lockstep_${name} (.+)$`, 'm').exec(text)![1]);
     expect(read('commit_index')).toBe(read('term') + 1);
@@ -52,7 +64,13 @@ describe('the delay of the event loop', () => {
     const now = vi.spyOn(performance, 'now').mockImplementation(() => nowMs);
     onTestFinished(() => now.mockRestore());
     const every = vi.fn<NonNullable<Clock['every']>>();
-    const state = { revision: 1, liveBytes: 0, option: () => 0 };
+    const state = {
+      revision: 1,
+      liveBytes: 0,
+      memoryBytes: 0,
+      memoryLimitBytes: 0,
+      option: () => 0,
+    };
     const status = { term: 1, appliedIndex: 1, commitIndex: 1, logBytes: 0, pendingCommands: 0 };
     const replica = { status: () => status, state } as unknown as Replica;
     const metrics = new Metrics(replica, undefined, { every } as unknown as Clock);
