@@ -1,5 +1,7 @@
+import { ProcedureId, writePut } from '@lockstep/adapter-etcd';
+import { BinaryWriter, writeCommandHead } from '@lockstep/model';
 import type { FinalizeResult } from '@lockstep/replica';
-import { encodeForcedFeatureLevel, hasStarted } from '@lockstep/state-machine';
+import { hasStarted } from '@lockstep/state-machine';
 import type { HeldLevel } from '../invariants/held-level.ts';
 import type { SimNode } from '../node.ts';
 import type { Oracle } from '../oracle.ts';
@@ -11,8 +13,14 @@ import type { Battlefield } from './nemesis.ts';
 /** Virtual time in which a healed cluster must accept a finalize. */
 const FINALIZE_MS = 60_000;
 
-/** It needs the newest level, and changes nothing there. */
-const NEWER_COMMAND = encodeForcedFeatureLevel(1);
+/** It needs the newest level, and changes nothing there: it joins with a lease that nobody has. */
+function newerCommand(): Uint8Array {
+  const writer = writeCommandHead(new BinaryWriter(64), ProcedureId.Join, 1);
+  const [key, value] = [Buffer.from('newer/1'), Buffer.alloc(0)];
+  const flags = { prevKv: false, ignoreValue: false, ignoreLease: false };
+  writePut(writer.byteString('nobody').u8(1), { key, value, lease: -1n, ...flags });
+  return writer.take();
+}
 
 /** A finalize that has not certainly failed. */
 interface Attempt {
@@ -157,7 +165,7 @@ export class Upgrade {
       const holders = this.#staying.filter((each) => !this.#unflagged.has(each));
       const mayDrop = this.#oracle.history.lastIndex > 0 && (!isPatient || holders.length > 1);
       this.#restart(node, mayDrop ? CURRENT : node.software);
-    } else if (draw < 70) node.replica?.submit(NEWER_COMMAND);
+    } else if (draw < 70) node.replica?.submit(newerCommand());
     else if (!isPatient || nodes.some(({ software }) => isOlder(software))) this.#finalize(node);
   }
 
