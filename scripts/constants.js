@@ -5,8 +5,8 @@
 /** A package comes after those that it imports. Loading one loads all before it. */
 const PACKAGES = [
   ...['model', 'listener', 'raft', 'storage', 'state-machine', 'transport', 'replica', 'tenants'],
-  ...['journal', 'admin', 'adapter-etcd', 'adapter-consul', 'adapter-zookeeper', 'lua'],
-  'adapter-redis',
+  ...['controller', 'journal', 'admin', 'adapter-etcd', 'adapter-consul', 'adapter-zookeeper'],
+  ...['lua', 'adapter-redis'],
 ];
 /** Tests also bundle stored releases, some of which have no `run` folder. */
 const MEMBER = /^apps\/lockstep\/dist\/commands\/(run\/)?serve\.js$/;

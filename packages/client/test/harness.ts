@@ -4,6 +4,7 @@ import { encodeRaiseFeatureLevel, FEATURE_LEVEL } from '@lockstep/state-machine'
 import { afterAll, afterEach, beforeAll, beforeEach, vi } from 'vitest';
 import { Relay } from '../../../test/support/relay.ts';
 import { AlarmRequest_AlarmAction as Action, AlarmType } from '../../adapter-etcd/src/gen/rpc.ts';
+import { WorkRunner } from '../../adapter-etcd/src/local/work/work-runner.ts';
 import { Pipeline } from '../../adapter-etcd/src/session/grpc/pipeline.ts';
 import { KV, MAINTENANCE } from '../../adapter-etcd/src/wire/api.ts';
 import { EtcdFixture } from '../../adapter-etcd/test/etcd-fixture.ts';
@@ -121,9 +122,11 @@ export function useMember(options: () => Parameters<typeof EtcdFixture.open>[0] 
       return kvs.sort((x, y) => x.createRevision - y.createRevision);
     },
   };
+  let work: WorkRunner;
   beforeAll(async () => {
     member.server = await EtcdFixture.open({ featureLevel: FEATURE_LEVEL, ...options() });
     await submitted(member.server.replica, encodeRaiseFeatureLevel(FEATURE_LEVEL));
+    work = new WorkRunner(member.server);
     member.address = `127.0.0.1:${member.server.handle.port}`;
   });
   afterEach(async () => {
@@ -131,6 +134,9 @@ export function useMember(options: () => Parameters<typeof EtcdFixture.open>[0] 
     await Promise.all(clients.splice(0).map((client) => client.close()));
     for (const wire of wires.splice(0)) wire.close();
   });
-  afterAll(() => member.server.close());
+  afterAll(() => {
+    work.close(() => undefined);
+    return member.server.close();
+  });
   return member;
 }

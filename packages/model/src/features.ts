@@ -138,6 +138,7 @@ export const FEATURES = {
   ],
 
   jointHolds: [12, 'One hold can have a name as a Redis lock and as an etcd lock.'],
+  controller: [12, 'The leader gives out the runs of jobs, and the partitions of groups.'],
 } as const satisfies Record<string, readonly [level: number, change: string]>;
 
 /**

@@ -153,7 +153,7 @@ export {
   revisionFloor,
   timeOfFloor,
 } from './system/revision-floor.ts';
-export { dueUndoneRecord, isInherited, undoneUntil } from './system/undone.ts';
+export { dueUndoneRecord, isInherited, lastRestored, undoneUntil } from './system/undone.ts';
 export type { Pressure } from './tenancy/account.ts';
 export {
   boundsShares,

@@ -13,6 +13,7 @@ const ALLOWED: Readonly<Record<string, readonly string[]>> = {
   listener: ['model'],
   journal: ['model', 'listener'],
   raft: ['model'],
+  controller: ['model'],
   'state-machine': ['model'],
   storage: ['model', 'raft'],
   transport: ['model', 'raft', 'listener'],
@@ -20,11 +21,11 @@ const ALLOWED: Readonly<Record<string, readonly string[]>> = {
   replica: ['model', 'raft', 'state-machine', 'storage', 'transport'],
   tenants: ['model', 'state-machine', 'replica'],
   backup: ['model', 'state-machine', 'replica'],
-  'adapter-etcd': ['model', 'state-machine', 'replica', 'listener', 'tenants'],
+  'adapter-etcd': ['model', 'state-machine', 'replica', 'listener', 'tenants', 'controller'],
   'adapter-zookeeper': ['model', 'state-machine', 'replica', 'listener', 'tenants'],
   'adapter-redis': ['model', 'state-machine', 'replica', 'lua', 'listener', 'tenants'],
   'adapter-consul': ['model', 'state-machine', 'replica', 'listener', 'tenants'],
-  admin: ['model', 'journal', 'state-machine', 'replica', 'listener', 'tenants'],
+  admin: ['model', 'journal', 'state-machine', 'replica', 'listener', 'tenants', 'controller'],
 };
 
 /** Layers that only tools and tests may import. */

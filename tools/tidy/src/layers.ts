@@ -13,6 +13,7 @@ export const LAYERS: Readonly<Record<string, string>> = {
   'packages/client':
     'errors.ts api.ts arguments.ts gen etcd.ts async telemetry connection streams queue recipes ' +
     'work',
+  'packages/controller': 'store.ts time formats jobs groups',
   'packages/lua': 'runtime syntax compiler library',
   'packages/replica':
     'arrivals scheduler clients contract.ts engine.ts options.ts key-store.ts locks adapter.ts ' +

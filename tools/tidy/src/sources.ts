@@ -6,13 +6,14 @@ import type { Finding } from './finding.ts';
 const COLUMNS_MAX = 100;
 const FORBIDDEN_NAMES = /(^|\/)(utils?|helpers?|common|misc|manager)\.tsx?$/;
 /** The pure packages, and the parts of an adapter that run at apply. */
-const PURE_PACKAGE = /^packages\/(model|raft|state-machine|lua)\/src\//;
+const PURE_PACKAGE = /^packages\/(model|raft|state-machine|lua|controller)\/src\//;
 const PURE_FOLDER = /^packages\/adapter-[\w-]+\/src\/(state|procedures|values|acl|scripting)\//;
 /** Node's modules, except for hashing, which is deterministic. */
 const NODE_IMPORT = /(?<!\{ createHash \} )from 'node:/;
 const IO = /\b(Promise|async|await|queueMicrotask)\b|\b(performance|console)\./;
 /** Clocks, randomness, timers and `process`, which pure code must not use. */
-const IMPURE = /\b(Date\.now|new Date|Math\.random|setTimeout|setInterval|setImmediate|process\.)/;
+const IMPURE =
+  /\b(Date\.now|new Date(?!\(\w)|Math\.random|setTimeout|setInterval|setImmediate|process\.)/;
 /** Packages whose code may run at apply, where every member must get the same result. */
 const REPLICATED = /^packages\/(model|raft|state-machine|lua|adapter-\w+)\/src\//;
 /** The last digit of these functions' results depends on the JavaScript engine. */

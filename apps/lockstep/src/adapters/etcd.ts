@@ -3,6 +3,7 @@ import {
   etcdAdapter,
   isEtcdAuthEnabled,
   parseTokenOption,
+  WorkRunner,
 } from '@lockstep/adapter-etcd';
 import type { OpenAdapter, RequestMeter } from '@lockstep/replica';
 import { nodeClock } from '../member/node-ports.ts';
@@ -33,7 +34,11 @@ export const etcd: Registration = {
     const graceMs = isByCount ? REVISION_MODE_GRACE_MS : 0;
     return {
       open: (member) => open(member, meter, jwt),
-      startBackground: ({ replica }) => new AutoCompaction({ replica, clock: nodeClock, graceMs }),
+      startBackground({ replica }) {
+        const compaction = new AutoCompaction({ replica, clock: nodeClock, graceMs });
+        const work = new WorkRunner({ replica, clock: nodeClock });
+        return { close: (done) => work.close(() => compaction.close(done)) };
+      },
     };
   },
 };

@@ -12,6 +12,7 @@ import {
   type StreamHandler,
   type UnaryHandler,
 } from '../wire/call.ts';
+import { CHECK_OFFER } from '../wire/check-offer.ts';
 import { type EtcdErrorName, StatusCode } from '../wire/errors.ts';
 import { JOIN } from '../wire/join.ts';
 import type { Route } from '../wire/route.ts';
@@ -43,6 +44,7 @@ export const NEEDS: ReadonlyMap<string, Needs> = new Map<string, Needs>([
   [api.KV.deleteRange.path, 'keys'],
   [api.KV.txn.path, 'keys'],
   [JOIN.path, 'keys'],
+  [CHECK_OFFER.path, 'keys'],
   [api.WATCH.watch.path, 'keys'],
   [api.LEASE.grant.path, 'user'],
   [api.LEASE.revoke.path, 'keys'],

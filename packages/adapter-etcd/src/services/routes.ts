@@ -2,6 +2,7 @@ import type { RangeRequest } from '../gen/rpc.ts';
 import type { EtcdServer } from '../local/server.ts';
 import * as api from '../wire/api.ts';
 import type { ServerStreamHandler, StreamHandler, UnaryHandler } from '../wire/call.ts';
+import { CHECK_OFFER } from '../wire/check-offer.ts';
 import { StatusCode } from '../wire/errors.ts';
 import { JOIN } from '../wire/join.ts';
 import type { Route } from '../wire/route.ts';
@@ -9,6 +10,7 @@ import type { Rpc } from '../wire/rpc.ts';
 import { answerAlarm } from './alarm.ts';
 import { audited } from './audit.ts';
 import { AuthService } from './auth.ts';
+import { checkOffer } from './check-offer.ts';
 import { ClusterService } from './cluster.ts';
 import { ElectionService } from './election.ts';
 import { guarded } from './guard.ts';
@@ -85,8 +87,11 @@ export function routes(server: EtcdServer): Route[] {
     all.push(bidi(rpc, (call) => reflection.inform(call), always));
   }
   // Reflection lists only etcd's services.
-  const own = unary(JOIN, (request, call, done) => join(server, request, call, done));
-  return [...all, own].map((route) =>
+  const own = [
+    unary(JOIN, (request, call, done) => join(server, request, call, done)),
+    unary(CHECK_OFFER, (request, call, done) => checkOffer(server, request, call, done)),
+  ];
+  return [...all, ...own].map((route) =>
     metered(onceJoined(server, guarded(server, audited(server, route))), server.settings.meter),
   );
 }

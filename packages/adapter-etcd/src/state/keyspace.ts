@@ -11,6 +11,7 @@ import {
 import { type KeyspaceDefinition, type LiveRecord, storedText } from '@lockstep/state-machine';
 import { autoCompactionPeriod, autoCompactionRevisions } from './options.ts';
 import { ETCD_RECORDS } from './tenant-names.ts';
+import { WorkKeys } from './work-keys.ts';
 
 /**
  * Values up to this size are held as strings. A string's header has 16 bytes and a Buffer's about
@@ -118,6 +119,7 @@ export const ETCD: KeyspaceDefinition<EtcdValue> = {
     !options.has(autoCompactionRevisions.name) && !options.get(autoCompactionPeriod.name)?.value,
   ordered: true,
   tenants: ETCD_RECORDS,
+  index: () => new WorkKeys(),
   codec: {
     encode(writer: BinaryWriter, value: EtcdValue): void {
       if (value instanceof LeasedValue) writer.u8(LEASED).i64(value.leaseId).raw(value.bytes);

@@ -83,6 +83,9 @@ export function undoneUntil(state: StateReader, revision: Revision): Revision | 
   return bounds.findLast((end, at) => at % 2 === 1 && bounds[at - 1]! < revision && revision < end);
 }
 
+/** The newest revision that the last restore or recovery has kept; 0 if there was none. */
+export const lastRestored = (state: StateReader): Revision => undoneBounds(state).at(-2) ?? 0;
+
 /** Whether the lease is older than a restore or recovery, which may have undone its locks. */
 export const isInherited = (state: StateReader, lease: LeaseHandle): boolean =>
   lease <= lastInherited(state);

@@ -1,4 +1,5 @@
 // What the keys of etcd's lock recipes look like, and which of them hold.
+import { isOfferKey } from '@lockstep/controller';
 import type { ByteString, Token } from '@lockstep/model';
 import { rememberedTexts } from '@lockstep/replica';
 import { type EtcdRecord, recordLeaseId, valueLength, valueStart } from '../../state/keyspace.ts';
@@ -62,7 +63,8 @@ function nameBefore(key: ByteString, last: ByteString): ByteString | undefined {
 }
 
 export function claimOf(key: ByteString, record: EtcdRecord): Intent | undefined {
-  if (record.lease === 0) return undefined;
+  // An instance of a job or group offers itself by a key that nobody contends for.
+  if (record.lease === 0 || isOfferKey(key)) return undefined;
   const lease = recordLeaseId(record);
   const owner = ownerOf(record.lease, lease);
   // The election of npm's etcd3 writes its lease in decimal.

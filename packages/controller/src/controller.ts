@@ -1,0 +1,115 @@
+// The controller of one leader's term. All that must outlast the term is in the keys.
+import type { ByteString } from '@lockstep/model';
+import { Agenda } from './agenda.ts';
+import { type Drain, type Folder, idAfter, kindOf, PART } from './formats/keys.ts';
+import { Remainders } from './groups/remainders.ts';
+import { stepGroup } from './groups/step.ts';
+import { Fleet } from './jobs/fleet.ts';
+import { stepJob } from './jobs/step.ts';
+import type { Change, Keys, Now, Step } from './store.ts';
+import type { WorkIndex } from './work-index.ts';
+
+/** After a refused write, such as in a full cluster. */
+const RETRY_MS = 1000;
+/** Groups look at each other's remainders at most this often. */
+const REMAINDERS_MS = 1000;
+
+export class Controller {
+  readonly #index: WorkIndex;
+  readonly #agenda = new Agenda();
+  readonly #fleet = new Fleet();
+  readonly #remainders = new Remainders();
+  /** These get no step until their change is settled. */
+  readonly #writing = new Set<Folder>();
+  /** The key of each running attempt's hold, both ways. */
+  readonly #jobOfLock = new Map<ByteString, Folder>();
+  readonly #lockOfJob = new Map<Folder, ByteString>();
+  readonly #expired = new Map<Folder, Set<string>>();
+  #drains: readonly Drain[] = [];
+  #remaindersAt = 0;
+
+  constructor(index: WorkIndex) {
+    this.#index = index;
+    this.#reviewAll();
+  }
+
+  /** The changes that are not settled. */
+  get unsettled(): number {
+    return this.#writing.size;
+  }
+
+  /**
+   * Call it for every key that changes, with the result of `WorkIndex.note`. Returns whether that
+   * needs a step. `hasExpired` if the key is deleted because its lease has run out.
+   */
+  changed(key: ByteString, subject: Folder | undefined, hasExpired: boolean): boolean {
+    const folder = subject ?? (this.#jobOfLock.size > 0 ? this.#jobOfLock.get(key) : undefined);
+    if (folder === undefined) return false;
+    if (folder === 'drains') this.#reviewAll();
+    else this.#agenda.add(folder);
+    if (hasExpired && kindOf(folder) === 'group' && key.startsWith(folder + PART.offers)) {
+      const ids = this.#expired.get(folder) ?? new Set();
+      this.#expired.set(folder, ids.add(idAfter(folder + PART.offers, key)));
+    }
+    return true;
+  }
+
+  /** Takes one step for each item, and may be left at any. Call `settled` for each change. */
+  *steps(keys: Keys, now: Now): Generator<readonly [Folder, Change | undefined]> {
+    if (this.#remainders.hasChanged && now.steady >= this.#remaindersAt) {
+      this.#remainders.hasChanged = false;
+      this.#remaindersAt = now.steady + REMAINDERS_MS;
+      for (const folder of this.#remainders.groups()) this.#agenda.add(folder);
+    }
+    for (const folder of this.#agenda.due(now)) {
+      if (this.#writing.has(folder)) continue;
+      const isJob = kindOf(folder) === 'job';
+      const { change, wake } = isJob
+        ? this.#job(keys, folder, now)
+        : this.#group(keys, folder, now);
+      this.#agenda.plan(folder, wake);
+      if (change) this.#writing.add(folder);
+      yield [folder, change];
+    }
+  }
+
+  /** `isRefused` unless the change was made, or one of its conditions has failed. */
+  settled(folder: Folder, isRefused: boolean, now: Now): void {
+    this.#writing.delete(folder);
+    if (isRefused) this.#agenda.plan(folder, { steady: now.steady + RETRY_MS });
+    else this.#agenda.add(folder);
+  }
+
+  /** How long until `steps` may have work, if no key changes. */
+  waitMs(now: Now): number {
+    const ms = this.#remainders.hasChanged ? this.#remaindersAt - now.steady : Infinity;
+    return Math.max(0, Math.min(ms, this.#agenda.waitMs(now)));
+  }
+
+  #job(keys: Keys, folder: Folder, now: Now): Step {
+    const step = stepJob(keys, folder, now, this.#fleet, this.#drains);
+    this.#jobOfLock.delete(this.#lockOfJob.get(folder) ?? '');
+    this.#lockOfJob.delete(folder);
+    if (step.lock !== undefined) {
+      this.#jobOfLock.set(step.lock, folder);
+      this.#lockOfJob.set(folder, step.lock);
+    }
+    return step;
+  }
+
+  #group(keys: Keys, folder: Folder, now: Now): Step {
+    const [remainders, drains, expired] = [
+      this.#remainders,
+      this.#drains,
+      this.#expired.get(folder),
+    ];
+    const step = stepGroup(keys, folder, now.steady, { remainders, drains, expired });
+    if (step.change === undefined) this.#expired.delete(folder);
+    return step;
+  }
+
+  #reviewAll(): void {
+    this.#drains = this.#index.drains();
+    for (const folder of this.#index.folders()) this.#agenda.add(folder);
+  }
+}

@@ -1,0 +1,102 @@
+// A job's record. The libraries of 0.11.0 read and write it too, and ignore the newer fields.
+import { countOf, type Fields, isCount, isFields, parse, textOf } from './json.ts';
+
+const OUTCOMES = [
+  ...(['given', 'running', 'retrying', 'interrupted'] as const),
+  ...(['succeeded', 'failed', 'abandoned', 'cancelled'] as const),
+];
+
+/** One due time, through all its attempts. */
+export interface Run {
+  readonly due: number;
+  /** How many attempts have begun. `failures` and `stops` count two of the ways in which they end. */
+  readonly attempt: number;
+  readonly failures: number;
+  readonly stops: number;
+  readonly outcome: (typeof OUTCOMES)[number];
+  /** These describe the newest attempt. */
+  readonly owner: string;
+  readonly token: number;
+  readonly startedAt: number;
+  readonly endedAt?: number | undefined;
+  readonly error?: string | undefined;
+  readonly exitCode?: number | undefined;
+  /** An operator asked for it. */
+  readonly isManual?: true | undefined;
+  /** The rest is only in a run that is not finished. The id of the instance that it was given to: */
+  readonly instance?: string | undefined;
+  /** The cluster time at which `outcome` last changed. */
+  readonly since?: number | undefined;
+  /** See `Due`. */
+  readonly reading?: number | undefined;
+  /** From the offer of that instance. */
+  readonly attempts?: number | undefined;
+  readonly timeLimit?: number | undefined;
+}
+
+/** Due times that a restore has skipped, because they may have run since the backup. */
+export interface Gap {
+  readonly from: number;
+  readonly to: number;
+}
+
+export interface JobRecord {
+  readonly schedule: string;
+  /** No time up to this one gets a new run. */
+  readonly after: number;
+  readonly next: number;
+  /** That of `next`; see `Due`. Only the controller writes it. */
+  readonly reading?: number | undefined;
+  /** The run that is not finished, and the one that finished last. */
+  readonly run?: Run | undefined;
+  readonly last?: Run | undefined;
+  readonly gap?: Gap | undefined;
+}
+
+function runOf(fields: unknown): Run | undefined {
+  if (!isFields(fields)) return undefined;
+  const { due, attempt, failures } = fields;
+  const outcome = OUTCOMES.find((one) => one === fields.outcome);
+  if (!isCount(due) || !isCount(attempt) || !isCount(failures) || !outcome) return undefined;
+  return {
+    due,
+    attempt,
+    failures,
+    stops: countOf(fields.stops) ?? 0,
+    outcome,
+    owner: textOf(fields.owner) ?? '',
+    token: countOf(fields.token) ?? 0,
+    startedAt: countOf(fields.startedAt) ?? due,
+    endedAt: countOf(fields.endedAt),
+    error: textOf(fields.error),
+    exitCode: countOf(fields.exitCode),
+    isManual: fields.isManual === true || undefined,
+    instance: textOf(fields.instance),
+    since: countOf(fields.since),
+    reading: countOf(fields.reading),
+    attempts: countOf(fields.attempts),
+    timeLimit: countOf(fields.timeLimit),
+  };
+}
+
+export function gapOf(fields: unknown): Gap | undefined {
+  const { from, to } = isFields(fields) ? fields : ({} as Fields);
+  return isCount(from) && isCount(to) ? { from, to } : undefined;
+}
+
+/** Undefined for a value of another shape. */
+export function jobRecordOf(bytes: Uint8Array): JobRecord | undefined {
+  const fields = parse(bytes) ?? {};
+  const { schedule, after, next } = fields;
+  const unfinished = fields.run ?? fields.manualRun;
+  const run = runOf(unfinished);
+  if (typeof schedule !== 'string' || !isCount(after) || !isCount(next)) return undefined;
+  if (unfinished && !run) return undefined;
+  const [reading, last, gap] = [countOf(fields.reading), runOf(fields.last), gapOf(fields.gap)];
+  return { schedule, after, next, reading, run, last, gap };
+}
+
+/** A library of 0.11.0 would set `after` back to a manual run's time, so it must not see that run. */
+export function jobRecordFields({ run, ...rest }: JobRecord): object {
+  return run?.isManual ? { ...rest, manualRun: run } : { ...rest, run };
+}

@@ -1,0 +1,89 @@
+// Decides which instances take part in a group's plan, and what each may get.
+import type { Standings } from '../formats/standings.ts';
+import { divide, type Taker } from './shares.ts';
+import { capOf, hopelessAt, type Instance, isHealthy, MEMORY_MS, type Moment } from './trust.ts';
+
+/** Of several instances with one name, only the oldest works. Sick ones work if no other can. */
+function workersAmong(instances: readonly Instance[]): Instance[] {
+  const names = new Set<string>();
+  const isFirst = ({ offer: { instance } }: Instance): boolean =>
+    instance === undefined || (!names.has(instance) && names.add(instance) !== undefined);
+  const present = instances.filter(({ isDrained }) => !isDrained);
+  const answering = present.filter(({ standing }) => !standing.isSilent);
+  const healthy = answering.filter(isHealthy);
+  return ([healthy, answering].find(({ length }) => length > 0) ?? present).filter(isFirst);
+}
+
+/** Gives named instances their partitions back. Returns those that still wait for one. */
+function fillSeats(
+  { seats }: Standings,
+  workers: readonly Instance[],
+  holders: (Instance | undefined)[],
+  at: Moment,
+): Set<number> {
+  const reserved = new Set<number>();
+  for (const [name, { partitions, leftAt, reservedUntil }] of seats) {
+    const heir = workers.find(({ offer }) => offer.instance === name);
+    if (heir || at.hasReached(leftAt + MEMORY_MS)) seats.delete(name);
+    for (const partition of partitions.filter((one) => one < holders.length)) {
+      if (heir) holders[partition] = heir;
+      else if (!at.hasReached(reservedUntil)) reserved.add(partition);
+    }
+  }
+  return reserved;
+}
+
+/**
+ * Changes the instances' shares. Returns those that have one partition more than an even share.
+ * `extrasOf` is as in `Taker`.
+ */
+export function replan(
+  partitions: number,
+  instances: readonly Instance[],
+  standings: Standings,
+  extrasOf: (owner: string) => number,
+  at: Moment,
+): Instance[] {
+  const workers = workersAmong(instances);
+  const holders = new Array<Instance | undefined>(partitions).fill(undefined);
+  for (const worker of workers) for (const partition of worker.share) holders[partition] = worker;
+  const reserved = fillSeats(standings, workers, holders, at);
+  for (const instance of instances) instance.share = [];
+
+  // The most trusted have no cap, so that every partition has a taker.
+  const top = workers.reduce((most, { standing }) => Math.max(most, standing.level), 0);
+  const able = workers.filter(({ standing }) => standing.level > 0 || top === 0);
+  const isAllSick = !workers.some(isHealthy);
+  const hopeless = hopelessAt(able);
+  const barred = new Map(
+    workers.map((one) => [one, new Set(isAllSick ? [] : one.standing.barred)]),
+  );
+  const [free, pinned]: [number[], Set<number>] = [[], new Set()];
+  for (const [partition, holder] of holders.entries()) {
+    const isBarred = holder !== undefined && barred.get(holder)!.has(partition);
+    if (holder && (!isBarred || hopeless.has(partition))) holder.share.push(partition);
+    else if (holder || !reserved.has(partition)) free.push(partition);
+    if (holder && (isAllSick || (isBarred && holder.report.failures.has(partition)))) {
+      pinned.add(partition);
+    }
+  }
+
+  // Unless instances have died early, a new one inherits at once what another has left.
+  const fair = Math.ceil(partitions / workers.length);
+  let inheritance = standings.warmUp === undefined ? free.length : 0;
+  const takers = new Map<Instance, Taker>();
+  for (const worker of workers) {
+    const { share, standing, offer } = worker;
+    const room = standing.level === top || standing.strikes > 0 ? 0 : fair - share.length;
+    const inherited = Math.max(0, Math.min(inheritance, room));
+    inheritance -= inherited;
+    const earned = standing.level === top ? Infinity : capOf(standing.level, partitions, fair);
+    const cap = Math.max(earned, share.length + inherited);
+    if (cap === 0) continue;
+    takers.set(worker, { share, cap, barred: barred.get(worker)!, extras: extrasOf(offer.owner) });
+  }
+  divide([...takers.values()], free, pinned);
+  for (const [worker, { share }] of takers) worker.share = share;
+  const even = Math.floor(partitions / workers.length);
+  return workers.filter(({ share }) => share.length === even + 1);
+}

@@ -1,0 +1,160 @@
+// How an instance earns its share, and loses it. docs/internals/controller.md has an example.
+import type { GroupReport } from '../formats/group-plan.ts';
+import type { GroupTerms, Offer } from '../formats/offers.ts';
+import { PROVEN, type Standing, type Standings } from '../formats/standings.ts';
+
+/** Between two levels. After a sickness it is longer, because work can take long to fail. */
+const LEVEL_MS = 1000;
+const LEVEL_MS_AFTER_SICKNESS = 30_000;
+const ANSWER_MS = 3000;
+/** The first sickness lasts this long, and each further one twice as long. */
+const SICK_MS = 10_000;
+/** A death at this age or less suggests a crash loop. */
+const EARLY_MS = 90_000;
+/** For this long the group remembers an early death, and the share of a named instance. */
+export const MEMORY_MS = 600_000;
+/** An instance that has failed more partitions is sick. */
+const BARRED_MAX = 1000;
+/** A partition that has failed at this many healthy instances stays where it is. */
+const TRIES_MAX = 3;
+
+/** A live instance during a step. */
+export interface Instance {
+  readonly offer: Offer<GroupTerms>;
+  readonly standing: Standing;
+  readonly report: GroupReport;
+  readonly isDrained: boolean;
+  share: number[];
+}
+
+/** The time of a step. `hasReached` also asks for another step at a time that is still to come. */
+export interface Moment {
+  readonly now: number;
+  hasReached(at: number): boolean;
+}
+
+export function newStanding(offer: GroupTerms, hasShare: boolean, now: number): Standing {
+  return {
+    joinedAt: now,
+    // It had its share before the controller managed this group.
+    level: hasShare ? PROVEN : 0,
+    levelAt: now,
+    ask: 0,
+    askedAt: undefined,
+    isSilent: undefined,
+    sickUntil: undefined,
+    strikes: 0,
+    barred: [],
+    name: offer.instance,
+    ttl: offer.ttl,
+  };
+}
+
+export const isHealthy = ({ standing }: Instance): boolean =>
+  !standing.isSilent && standing.sickUntil === undefined;
+
+function raiseWarmUp(standings: Standings, ms: number, now: number): void {
+  if (ms > EARLY_MS) return;
+  standings.warmUp = { ms: Math.max(ms, standings.warmUp?.ms ?? 0), until: now + MEMORY_MS };
+}
+
+/** Notes that an instance has gone, and keeps the share of a named one for its return. */
+export function depart(
+  standings: Standings,
+  { name, ttl, level, joinedAt, isSilent, sickUntil }: Standing,
+  partitions: readonly number[],
+  hasExpired: boolean,
+  now: number,
+): void {
+  // Its age includes the wait for its lease, so the next start has died by that age too.
+  if (hasExpired && !isSilent) raiseWarmUp(standings, now - joinedAt, now);
+  if (name === undefined || level < PROVEN || sickUntil !== undefined) return;
+  if (partitions.length === 0) return;
+  standings.seats.set(name, {
+    partitions,
+    leftAt: now,
+    reservedUntil: now + (hasExpired ? 0 : ttl),
+  });
+}
+
+/** A dead instance keeps its lease for a while, so each level needs an answer to a question. */
+export function climb(
+  standings: Standings,
+  { offer, standing, report }: Instance,
+  at: Moment,
+): void {
+  const { now } = at;
+  if (standing.askedAt !== undefined) {
+    if (offer.reports && report.answer !== standing.ask) {
+      if (standing.isSilent || !at.hasReached(standing.askedAt + ANSWER_MS)) return;
+      standing.isSilent = true;
+      raiseWarmUp(standings, 2 * (standing.askedAt - standing.joinedAt) + LEVEL_MS, now);
+      return;
+    }
+    standing.level = standing.isSilent ? 1 : standing.level + 1;
+    [standing.levelAt, standing.askedAt, standing.isSilent] = [now, undefined, undefined];
+    if (standing.level === PROVEN) standing.strikes = 0;
+  }
+  if (standing.level === PROVEN || standing.sickUntil !== undefined) return;
+  const isOnTrial = standing.strikes > 0 && standing.level > 0;
+  const nextAt = standing.levelAt + (isOnTrial ? LEVEL_MS_AFTER_SICKNESS : LEVEL_MS);
+  const warmAt = standing.level > 0 ? 0 : standing.joinedAt + (standings.warmUp?.ms ?? 0);
+  if (!at.hasReached(Math.max(nextAt, warmAt))) return;
+  [standing.ask, standing.askedAt] = [standing.ask + 1, now];
+  // No report will come to cause the next step.
+  if (!offer.reports) at.hasReached(now + 1);
+}
+
+/** The partitions that have failed at so many of these instances that no move would help. */
+export function hopelessAt(instances: readonly Instance[]): Set<number> {
+  const tries = new Map<number, number>();
+  for (const { standing } of instances) {
+    for (const partition of standing.barred) tries.set(partition, (tries.get(partition) ?? 0) + 1);
+  }
+  const enough = Math.min(TRIES_MAX, instances.length);
+  return new Set([...tries].flatMap(([partition, count]) => (count >= enough ? partition : [])));
+}
+
+/** A proven instance may fail a partition once. If all its work fails, the instance is at fault. */
+function blame({ standing, report, share }: Instance, hopeless: Set<number>, now: number): void {
+  const { failures } = report;
+  const tolerated = standing.level === PROVEN ? 1 : 0;
+  const tried = share.filter((one) => !hopeless.has(one));
+  const failed = tried.filter((one) => (failures.get(one) ?? 0) > tolerated);
+  if (failed.length === 0) return;
+  const barred = [...new Set([...standing.barred, ...failed])];
+  standing.barred = barred.slice(0, BARRED_MAX);
+  if (barred.length <= BARRED_MAX && !tried.every((one) => failures.has(one))) return;
+  standing.sickUntil = now + Math.min(SICK_MS * 2 ** Math.min(standing.strikes, 10), MEMORY_MS);
+  standing.strikes += 1;
+}
+
+/** While all instances are sick, nothing moves, and only work that succeeds ends a sickness. */
+export function judgeWork(instances: readonly Instance[], at: Moment): void {
+  const hopeless = hopelessAt(instances.filter(isHealthy));
+  const failing = new Set<number>();
+  for (const instance of instances) {
+    const { share, report } = instance;
+    if (report.failures.size === 0) continue;
+    for (const partition of share) if (report.failures.has(partition)) failing.add(partition);
+    if (instance.standing.sickUntil === undefined) blame(instance, hopeless, at.now);
+  }
+  const isAnyHealthy = instances.some(isHealthy);
+  for (const { standing, share } of instances) {
+    if (standing.sickUntil === undefined) continue;
+    const isOver =
+      share.length === 0
+        ? isAnyHealthy && at.hasReached(standing.sickUntil)
+        : !share.some((one) => failing.has(one));
+    if (!isOver) continue;
+    standing.barred = standing.barred.filter((one) => failing.has(one));
+    [standing.sickUntil, standing.askedAt, standing.isSilent] = [undefined, undefined, undefined];
+    [standing.level, standing.levelAt] = [0, at.now];
+  }
+}
+
+/** What an instance may have at its level. At first that is at most a tenth of all partitions. */
+export function capOf(level: number, partitions: number, fair: number): number {
+  const first = Math.max(1, Math.floor(Math.min(partitions / 10, fair / 4)));
+  return [0, first, Math.max(first, Math.floor(fair / 2))][level] ?? Infinity;
+}

@@ -1,0 +1,67 @@
+// One job during a step. The step's rules change it in turn, and the difference is then written.
+import type { ByteString } from '@lockstep/model';
+import type { JobControl } from '../formats/job-control.ts';
+import type { Attempt } from '../formats/job-history.ts';
+import type { JobRecord, Run } from '../formats/job-record.ts';
+import type { JobReport } from '../formats/job-report.ts';
+import type { Folder } from '../formats/keys.ts';
+import type { JobTerms, Offer } from '../formats/offers.ts';
+import type { Keys, Now } from '../store.ts';
+import { type Due, dueAfter, dueAt, type Schedule } from '../time/schedule.ts';
+import type { Fleet } from './fleet.ts';
+
+export interface Draft {
+  readonly folder: Folder;
+  readonly keys: Keys;
+  readonly now: Now;
+  readonly fleet: Fleet;
+  /** The live instances, the oldest first, and those of them that are not drained. */
+  readonly offers: readonly Offer<JobTerms>[];
+  readonly available: readonly Offer<JobTerms>[];
+  record: JobRecord;
+  control: JobControl;
+  /** Without it, the instance can neither begin nor end the run. */
+  report: JobReport | undefined;
+  /** `kept` while the run's instance has an order. An offer gets a new one. */
+  order: 'kept' | Offer<JobTerms> | undefined;
+  /** For the history. */
+  ended?: Attempt;
+  /** The key of the running attempt's hold. */
+  lock?: ByteString | undefined;
+  wake: { wall?: number; steady?: number };
+}
+
+export function changeRun(draft: Draft, run: Run | undefined): void {
+  draft.record = { ...draft.record, run };
+}
+
+/** Takes the run back from its instance. */
+export function withdraw(draft: Draft): void {
+  draft.order = undefined;
+  draft.report = undefined;
+}
+
+export function finish(draft: Draft, run: Run, outcome: Run['outcome']): void {
+  const { instance, since, reading, attempts, timeLimit, ...kept } = run;
+  const last = { ...kept, outcome, endedAt: run.endedAt ?? draft.now.wall };
+  draft.record = { ...draft.record, run: undefined, last };
+  withdraw(draft);
+}
+
+export const nextOf = (record: JobRecord, schedule: Schedule): Due =>
+  record.reading === undefined
+    ? dueAt(schedule, record.next)
+    : { time: record.next, reading: record.reading };
+
+/** No time up to `due` will get a new run. */
+export function pass(draft: Draft, schedule: Schedule, due: Due): void {
+  const { time: next, reading } = dueAfter(schedule, due);
+  draft.record = { ...draft.record, schedule: schedule.text, after: due.time, next, reading };
+}
+
+/** Whether cluster time has reached `at`. If not, the job is stepped again then. */
+export function hasReached(draft: Draft, at: number): boolean {
+  if (draft.now.steady >= at) return true;
+  draft.wake.steady = Math.min(draft.wake.steady ?? at, at);
+  return false;
+}

@@ -1,0 +1,110 @@
+// Gives a run to an instance, and takes it back from one that does not begin.
+import type { Run } from '../formats/job-record.ts';
+import { nameOf } from '../formats/keys.ts';
+import type { Due, Schedule } from '../time/schedule.ts';
+import { scheduledTime, takeRequest } from './calendar.ts';
+import { changeRun, type Draft, finish, hasReached, pass, withdraw } from './draft.ts';
+
+/** Work that kills its process each time must not block the later runs. */
+const LOSSES_MAX = 10;
+const BACKOFF_MS_MAX = 600_000;
+/** An instance has this long to begin, and a millisecond more for each run that is under way. */
+const PATIENCE_MS = 2000;
+
+/** Whether the instance may be waiting for the job's lock, which any other would have to do too. */
+function isLockInUse({ keys, folder }: Draft): boolean {
+  const queue = `${nameOf(folder)}/`;
+  return keys.under(queue, 100).some(({ key }) => !key.includes('/', queue.length));
+}
+
+function mayKeepOrder(draft: Draft, run: Run, schedule: Schedule | undefined): boolean {
+  const { available, fleet, now, control } = draft;
+  const offer = available.find(({ id }) => id === run.instance);
+  if (!offer || !schedule || !draft.order || !draft.report) return false;
+  if (control.paused && !run.isManual) return false;
+  if (!hasReached(draft, (run.since ?? 0) + PATIENCE_MS + fleet.size)) return true;
+  if (run.attempt === 0 && !run.isManual) {
+    const due = scheduledTime(draft, schedule);
+    if (due?.time !== run.due || due.skip) return false;
+  }
+  if (available.length === 1 || isLockInUse(draft)) {
+    return !hasReached(draft, now.steady + PATIENCE_MS);
+  }
+  fleet.noteSlow(offer, now.steady);
+  return false;
+}
+
+/** Returns the id of the instance that has lost its order. That does not count as an attempt. */
+export function reviewOrder(draft: Draft, schedule: Schedule | undefined): string | undefined {
+  const { run } = draft.record;
+  if (run?.outcome !== 'given' || mayKeepOrder(draft, run, schedule)) return undefined;
+  const isFirst = run.attempt === 0 && !run.isManual;
+  changeRun(draft, isFirst ? undefined : { ...run, outcome: 'interrupted' });
+  withdraw(draft);
+  return run.instance;
+}
+
+function newRun({ time: due, reading }: Due, isManual?: true): Run {
+  const counts = { attempt: 0, failures: 0, stops: 0 };
+  return {
+    due,
+    ...counts,
+    outcome: 'given',
+    owner: '',
+    token: 0,
+    startedAt: due,
+    isManual,
+    reading,
+  };
+}
+
+/** Requests and due times take turns, so that neither can keep the other waiting. */
+function firstRun(draft: Draft, schedule: Schedule): Run | undefined {
+  let due = draft.control.paused ? undefined : scheduledTime(draft, schedule);
+  if (due?.skip) {
+    pass(draft, schedule, due);
+    due = undefined;
+  }
+  if (due && draft.record.last?.isManual) return newRun(due);
+  const time = takeRequest(draft, schedule);
+  if (time !== undefined) return newRun({ time, reading: schedule.readingAt(time) }, true);
+  return due && newRun(due);
+}
+
+function isReadyAgain(draft: Draft, run: Run): boolean {
+  if (draft.control.paused && !run.isManual) return false;
+  if (run.outcome !== 'retrying') return true;
+  const { backoff } = draft.offers.at(-1)!;
+  const pauseMs = Math.min(backoff * 2 ** Math.min(run.failures - 1, 20), BACKOFF_MS_MAX);
+  return hasReached(draft, (run.since ?? 0) + pauseMs);
+}
+
+export function giveRun(draft: Draft, schedule: Schedule, shunned: string | undefined): void {
+  const { fleet, now } = draft;
+  let { run } = draft.record;
+  if (run?.outcome === 'given' || run?.outcome === 'running') return;
+  // That instance has lost its hold, and its work goes on. It may still report a success.
+  const busy = draft.report && run?.instance;
+  const idle = draft.available.filter(({ id }) => id !== busy);
+  if (idle.length === 0) return;
+  if (run && run.attempt - run.failures - run.stops >= LOSSES_MAX) {
+    finish(draft, run, 'abandoned');
+    run = undefined;
+  }
+  if (run && !isReadyAgain(draft, run)) return;
+  run ??= firstRun(draft, schedule);
+  if (run === undefined) {
+    if (!draft.control.paused) draft.wake.wall = draft.record.next;
+    return;
+  }
+  // During a deploy, a time goes to an instance that has it in its own schedule.
+  const { due } = run;
+  const isMixed = idle.some((one) => one.schedule !== schedule);
+  const fitting = isMixed ? idle.filter((one) => one.schedule.next(due - 1) === due) : idle;
+  const offers = fitting.length > 0 && !run.isManual ? fitting : idle;
+  const offer = fleet.choose(offers, shunned ?? run.instance, now.steady)!;
+  const { id: instance, owner, attempts, timeLimit } = offer;
+  const terms = { instance, owner, attempts, timeLimit, since: now.steady };
+  changeRun(draft, { ...run, ...terms, outcome: 'given' });
+  draft.order = offer;
+}

@@ -1,0 +1,57 @@
+// The wall time that the members agree on, so that one wrong clock moves no due time.
+import type { MemberId } from '@lockstep/model';
+
+/** Two clocks that differ by less agree. */
+const TOLERANCE_MS = 2000;
+/** A member that has sent nothing for this long no longer counts. */
+const FRESH_MS = 10_000;
+/** Two members that disagree wait this long for a third. */
+const PATIENCE_MS = 3000;
+/** A delayed message makes a clock look slow, so the best of the last few counts. */
+const SAMPLES = 3;
+
+interface Peer {
+  /** Its wall time minus this member's monotonic time. */
+  readonly offsets: readonly number[];
+  readonly heardAt: number;
+}
+
+/**
+ * Each member sends its wall time once a second, and the median counts. If only two are up and
+ * disagree, the one counts that is nearer to the time that was agreed before. All times other than
+ * `wallMs` are from this member's monotonic clock.
+ */
+export class AgreedClock {
+  readonly #peers = new Map<MemberId, Peer>();
+  #agreed: number | undefined;
+  #disputedSince: number | undefined;
+
+  heard(member: MemberId, wallMs: number, at: number): void {
+    const earlier = this.#peers.get(member);
+    const kept = earlier && at - earlier.heardAt < FRESH_MS ? earlier.offsets : [];
+    this.#peers.set(member, { offsets: [...kept, wallMs - at].slice(-SAMPLES), heardAt: at });
+  }
+
+  /** Undefined until enough of the `others`, the voters except this member, have been heard. */
+  read(wallMs: number, at: number, others: readonly MemberId[]): number | undefined {
+    const offsets = [wallMs - at];
+    for (const member of others) {
+      const peer = this.#peers.get(member);
+      if (peer && at - peer.heardAt < FRESH_MS) offsets.push(Math.max(...peer.offsets));
+    }
+    offsets.sort((a, b) => a - b);
+    if (offsets.length === 2) this.#agreed = this.#choose(offsets[0]!, offsets[1]!, at);
+    else if (offsets.length > 2 || others.length === 0) {
+      this.#agreed = offsets[(offsets.length - 1) >> 1];
+    }
+    return this.#agreed === undefined ? undefined : Math.floor(at + this.#agreed + 1e-3);
+  }
+
+  #choose(early: number, late: number, at: number): number | undefined {
+    const agreed = this.#agreed;
+    if (late - early < TOLERANCE_MS) return early;
+    if (agreed !== undefined) return agreed - early > late - agreed ? late : early;
+    this.#disputedSince ??= at;
+    return at - this.#disputedSince < PATIENCE_MS ? undefined : early;
+  }
+}

@@ -1,0 +1,37 @@
+// The jobs, groups and drains that exist. Every member keeps it as keys change, so nothing scans.
+import type { ByteString } from '@lockstep/model';
+import { type Drain, drainOf, type Folder, folderOfKey } from './formats/keys.ts';
+
+export class WorkIndex {
+  readonly #keyCounts = new Map<Folder, number>();
+  readonly #drains = new Map<ByteString, Drain>();
+
+  get isEmpty(): boolean {
+    return this.#keyCounts.size === 0;
+  }
+
+  /** In no order. A folder may have only keys that look like a job's or a group's. */
+  folders(): Iterable<Folder> {
+    return this.#keyCounts.keys();
+  }
+
+  drains(): Drain[] {
+    return [...this.#drains.values()];
+  }
+
+  /** `step` is 1 for a new key, and -1 for a deleted one. Returns what the key belongs to. */
+  note(key: ByteString, step: number): Folder | 'drains' | undefined {
+    const folder = folderOfKey(key);
+    if (folder !== undefined) {
+      const count = (this.#keyCounts.get(folder) ?? 0) + step;
+      if (count === 0) this.#keyCounts.delete(folder);
+      else this.#keyCounts.set(folder, count);
+      return folder;
+    }
+    const drain = drainOf(key);
+    if (drain === undefined) return undefined;
+    if (step < 0) this.#drains.delete(key);
+    else this.#drains.set(key, drain);
+    return 'drains';
+  }
+}
