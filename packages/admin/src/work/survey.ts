@@ -81,7 +81,17 @@ function* jobAt(scope: Scope, name: ByteString): Sliced<JobView | undefined> {
     token: first.createRevision,
   };
   const state = stateOf(record, holder !== undefined, scope.nowMs);
-  return { name: keyText(name), schedule, state, next, run, last, holder };
+  return {
+    name: keyText(name),
+    schedule,
+    state,
+    next,
+    run,
+    last,
+    holder,
+    instances: [],
+    requests: [],
+  };
 }
 
 function* groupAt(scope: Scope, name: ByteString): Sliced<GroupView | undefined> {
@@ -93,7 +103,15 @@ function* groupAt(scope: Scope, name: ByteString): Sliced<GroupView | undefined>
   for (const key of yield* keysUnder(scope, ofInstances)) {
     const [id, stored] = [segmentAfter(ofInstances, key), read(scope, key)];
     const instance = stored && !instances.has(id) && instanceOf(stored.value);
-    if (instance) instances.set(id, { id: keyText(id), ...instance, partitions: plan.shareOf(id) });
+    if (instance)
+      instances.set(id, {
+        id: keyText(id),
+        ...instance,
+        partitions: plan.shareOf(id),
+        state: 'serving',
+        held: plan.shareOf(id),
+        failing: [],
+      });
     yield;
   }
   const isHeld = new Uint8Array(plan.partitions);
@@ -103,7 +121,15 @@ function* groupAt(scope: Scope, name: ByteString): Sliced<GroupView | undefined>
   });
   const unheld = [...isHeld.keys()].filter((partition) => isHeld[partition] === 0);
   const { partitions } = plan;
-  return { name: keyText(name), partitions, instances: [...instances.values()], unheld };
+  return {
+    name: keyText(name),
+    partitions,
+    instances: [...instances.values()],
+    unheld,
+    otherHolders: [],
+    moves: [],
+    failing: [],
+  };
 }
 
 export function* surveyWork(scope: Scope): Sliced<WorkList> {
@@ -117,5 +143,5 @@ export function* surveyWork(scope: Scope): Sliced<WorkList> {
       if (group) groups.push(group);
     }
   }
-  return { jobs, groups };
+  return { now: scope.nowMs, jobs, groups, drains: [] };
 }

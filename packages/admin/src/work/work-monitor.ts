@@ -27,7 +27,7 @@ export class WorkMonitor {
   readonly #clock: Clock;
   #survey: Sliced<WorkList> | undefined;
   #restTicks = 0;
-  #seen: WorkList = { jobs: [], groups: [] };
+  #seen: WorkList = { now: 0, jobs: [], groups: [], drains: [] };
   /** With only the partitions that two surveys in a row found unheld, so a move does not count. */
   #neglected: GroupView[] = [];
 

@@ -5,7 +5,7 @@ import { printJson } from '../../client/output.ts';
 import { type Cell, cut, printTable, red, yellow } from '../../client/table.ts';
 
 export async function printWork(
-  kind: keyof WorkList,
+  kind: 'jobs' | 'groups',
   addresses: readonly string[],
   prefix: string | undefined,
   json: boolean,
