@@ -1,5 +1,5 @@
 // An offer is the key by which a live instance says what it can run.
-import type { Keys, Stored } from '../store.ts';
+import type { Keys, Stored, Write } from '../store.ts';
 import { plainLine } from '../time/cron.ts';
 import { EVERY_MS, type Schedule, scheduleOf } from '../time/schedule.ts';
 import { type Fields, isCount, parse } from './json.ts';
@@ -139,3 +139,13 @@ export function offersIn<Terms>(
   }
   return offers;
 }
+
+const ORDER_FIELDS = ['due,attempt', 'partitions,ask', 'refused'];
+
+/** Leaves out any key that only has the name of an order. */
+export const deleteOrders = (orders: readonly Stored[]): Write[] =>
+  orders
+    .filter(
+      (one) => one.lease !== 0n && ORDER_FIELDS.includes(`${Object.keys(parse(one.value) ?? {})}`),
+    )
+    .map(({ key }) => ({ key, text: undefined }));

@@ -16,14 +16,18 @@ function workersAmong(instances: readonly Instance[]): Instance[] {
 
 /** Gives named instances their partitions back. Returns those that still wait for one. */
 function fillSeats(
-  { seats }: Standings,
+  { seats, warmUp }: Standings,
   workers: readonly Instance[],
   holders: (Instance | undefined)[],
   at: Moment,
 ): Set<number> {
   const reserved = new Set<number>();
   for (const [name, { partitions, leftAt, reservedUntil }] of seats) {
-    const heir = workers.find(({ offer }) => offer.instance === name);
+    // After a death, the next start may be part of a crash loop.
+    const levelMin = Number(warmUp !== undefined && reservedUntil === leftAt);
+    const heir = workers.find(
+      ({ offer, standing }) => offer.instance === name && standing.level >= levelMin,
+    );
     if (heir || at.hasReached(leftAt + MEMORY_MS)) seats.delete(name);
     for (const partition of partitions.filter((one) => one < holders.length)) {
       if (heir) holders[partition] = heir;

@@ -11,7 +11,13 @@ import {
   PART,
   partitionsPrefix,
 } from '../formats/keys.ts';
-import { type GroupTerms, groupTermsOf, type Offer, offersIn } from '../formats/offers.ts';
+import {
+  deleteOrders,
+  type GroupTerms,
+  groupTermsOf,
+  type Offer,
+  offersIn,
+} from '../formats/offers.ts';
 import { standingsFields, standingsOf } from '../formats/standings.ts';
 import type { Keys, Step, Stored, Write } from '../store.ts';
 import { replan } from './planning.ts';
@@ -56,10 +62,8 @@ export function stepGroup(
     orders.set(id, [stored, { refused }]);
   }
   function done(): Step {
-    for (const { key, lease } of keys.under(ofOrders)) {
-      const isStale = lease !== 0n && !orders.has(idAfter(ofOrders, key));
-      if (isStale) writes.push({ key, text: undefined });
-    }
+    const stale = keys.under(ofOrders).filter(({ key }) => !orders.has(idAfter(ofOrders, key)));
+    writes.push(...deleteOrders(stale));
     for (const [id, [{ lease }, order]] of orders) {
       writes.push(...update(ofOrders + id, keys.get(ofOrders + id), order, lease));
     }
@@ -72,7 +76,7 @@ export function stepGroup(
   }
 
   for (const offer of invalid) refuse(offer, offer.refused);
-  if (!isManaged) remainders.note(folder, []);
+  if (!isManaged) remainders.note(folder, undefined);
   if (!isManaged && !wasManaged) return done();
   const plan = storedPlan && planOf(storedPlan.value);
   const foreign = storedPlan && !plan ? planKey : storedStandings && !wasManaged && standingsKey;

@@ -6,7 +6,7 @@ import { type JobRecord, jobRecordFields, jobRecordOf } from '../formats/job-rec
 import { jobReportOf } from '../formats/job-report.ts';
 import { update } from '../formats/json.ts';
 import { type Drain, type Folder, isDrainedBy, PART } from '../formats/keys.ts';
-import { jobTermsOf, type Offer, offersIn } from '../formats/offers.ts';
+import { deleteOrders, jobTermsOf, type Offer, offersIn } from '../formats/offers.ts';
 import type { Keys, Now, Step, Stored, Write } from '../store.ts';
 import { dueAt, type Schedule, unionOf } from '../time/schedule.ts';
 import { cancelRun, readReport, superviseAttempt } from './attempts.ts';
@@ -38,7 +38,7 @@ function orderWrites(
   const keyOf = (id: string): ByteString => folder + PART.jobOrders + id;
   const wanted = new Set([...refused.map(({ id }) => keyOf(id)), kept && keyOf(kept)]);
   return [
-    ...orders.flatMap(({ key }) => (wanted.has(key) ? [] : { key, text: undefined })),
+    ...deleteOrders(orders.filter(({ key }) => !wanted.has(key))),
     ...refused.flatMap(({ id, refused, stored }) =>
       update(keyOf(id), keys.get(keyOf(id)), { refused }, stored.lease),
     ),

@@ -1,0 +1,347 @@
+import { beforeEach, describe, expect, it } from 'vitest';
+import { historyOf } from '../src/formats/job-history.ts';
+import { drainKey } from '../src/formats/keys.ts';
+import { START, World } from './world.ts';
+
+const [SECOND, MINUTE, HOUR, DAY] = [1000, 60_000, 3_600_000, 86_400_000];
+const HOURLY = { every: HOUR };
+
+let world: World;
+let runs: { hour: number; attempt: number; by: string }[];
+beforeEach(() => {
+  world = new World();
+  runs = [];
+});
+
+const record = (name = 'report') => world.json(`${name}.job/record`);
+const hours = () => runs.map(({ hour }) => hour);
+const history = () => historyOf(world, 'report.job/');
+
+/** An instance as the protocol has it. With the ending `undefined`, its work goes on until `end`. */
+function join(id: string, terms: object = HOURLY, name = 'report') {
+  const lease = world.grant();
+  const [order, report, lock] = [`${name}.job/run/to-${id}`, `${name}.job/report`, `${name}/${id}`];
+  let [token, begun] = [0, 0];
+  const instance = {
+    ending: 'succeeded' as string | undefined,
+    isFrozen: false,
+    order: () => world.json(order),
+    /** Returns whether the report was accepted. */
+    end(outcome: string, more = {}) {
+      const isOwn = world.get(report)?.modRevision === begun;
+      if (isOwn) world.put(report, { outcome, token, ...more });
+      world.delete(lock);
+      token = 0;
+      return isOwn;
+    },
+    offer: () => world.put(`${name}.job/instances/${id}/1`, { ...terms, owner: id }, lease),
+    die: () => world.endLease(lease),
+  };
+  world.actors.add(() => {
+    const given = world.get(order);
+    if (instance.isFrozen || token !== 0 || world.under(`${name}/`).length > 0) return false;
+    if (given === undefined || world.get(report)?.modRevision !== given.modRevision) return false;
+    token = world.put(lock, id, lease);
+    begun = world.put(report, { outcome: 'running', token, lock });
+    const { due, attempt } = world.json(order);
+    runs.push({ hour: (due - START) / HOUR, attempt, by: id });
+    if (instance.ending) instance.end(instance.ending, { error: 'no database' });
+    return true;
+  });
+  instance.offer();
+  world.settle();
+  return instance;
+}
+
+function hanging(id: string, terms?: object) {
+  return Object.assign(join(id, terms), { ending: undefined as string | undefined });
+}
+
+/** The job's only instance is away for a while. */
+function outage(ms: number, terms: object) {
+  join('before', terms).die();
+  world.pass(ms);
+  return join('after', terms);
+}
+
+describe('due times', () => {
+  it('runs each once, never early, in turn, and writes nothing in between', () => {
+    for (const id of ['a', 'b', 'c']) join(id);
+    const { changes } = world;
+    world.pass(HOUR - 1);
+    expect([runs, world.changes]).toEqual([[], changes]);
+    world.pass(5 * HOUR + 1);
+    expect(hours()).toEqual([1, 2, 3, 4, 5, 6]);
+    expect(
+      runs
+        .map(({ by }) => by)
+        .sort()
+        .join(''),
+    ).toBe('aabbcc');
+    expect(world.under('report.job/').map(({ key }) => key.split('/')[1])).toEqual([
+      ...['history', 'instances', 'instances', 'instances', 'record'],
+    ]);
+  });
+
+  it.each([
+    ['latest', 3 * HOUR + 30 * MINUTE, [3]],
+    ['latest', 2000 * DAY, [48_000]],
+    ['all', 3 * HOUR + 30 * MINUTE, [1, 2, 3]],
+    ['none', 3 * HOUR + 30 * MINUTE, []],
+    ['none', 3 * HOUR + 30 * SECOND, [3]],
+  ])('follows missed: %s after %i ms', (missed, ms, expected) => {
+    outage(ms, { ...HOURLY, missed });
+    expect(hours()).toEqual(expected);
+    expect(record().next).toBe(START + (Math.floor(ms / HOUR) + 1) * HOUR);
+  });
+
+  it('keeps the times of both schedules during a deploy, and then the new one', () => {
+    const old = join('old', { every: 2 * HOUR });
+    world.pass(30 * MINUTE);
+    join('new', { cron: '0 3,5 * * *', timeZone: 'UTC' });
+    world.pass(4 * HOUR);
+    old.die();
+    world.pass(4 * HOUR);
+    expect(runs.map(({ hour, by }) => `${hour} ${by}`)).toEqual([
+      '2 old',
+      '3 new',
+      '4 old',
+      '5 new',
+    ]);
+    expect(record().schedule).toBe('0 3,5 * * * UTC');
+  });
+
+  it('does not run what a new schedule would have missed', () => {
+    join('old', { cron: '0 0 1 6 *', timeZone: 'UTC' }).die();
+    world.pass(5 * DAY + MINUTE);
+    join('new', { ...HOURLY, missed: 'all' });
+    expect(runs).toEqual([]);
+  });
+
+  it('runs a night once, although the last leader had other zone data', () => {
+    // Almaty is at UTC+5. That leader took it for UTC+6, so its 02:30 is 01:30 here.
+    const next = START + 20.5 * HOUR;
+    const stored = { after: START, next, reading: next + 6 * HOUR };
+    world.put('report.job/record', { schedule: '30 2 * * * Asia/Almaty', ...stored });
+    join('a', { cron: '30 2 * * *', timeZone: 'Asia/Almaty' });
+    world.pass(2 * DAY);
+    expect(hours()).toEqual([20.5, 45.5]);
+  });
+
+  it('goes on after a reset, if a lone clock was ahead', () => {
+    join('a');
+    world.now.wall += 365 * DAY;
+    world.settle();
+    world.now.wall -= 365 * DAY;
+    world.pass(HOUR + MINUTE);
+    world.control('report', { reset: true });
+    world.pass(HOUR);
+    expect(hours()).toEqual([365 * 24, 2]);
+    expect(world.get('report.job/control')).toBeUndefined();
+  });
+
+  it('skips what a restore may have undone, and runs it only when asked', () => {
+    const terms = { ...HOURLY, missed: 'all' };
+    const before = hanging('before', terms);
+    world.pass(HOUR);
+    world.restoredRevision = world.revision;
+    world.now.wall += 2.5 * HOUR;
+    world.changeLeader();
+    before.die();
+    world.pass(HOUR);
+    join('after', terms);
+    const { gap } = record();
+    expect([hours(), gap]).toEqual([[1, 4], { from: START + HOUR, to: START + 3.5 * HOUR }]);
+    world.control('report', { requests: [gap] });
+    world.settle();
+    expect(hours()).toEqual([1, 4, 1, 2, 3]);
+  });
+
+  it('skips nothing later, if a restore had no gap', () => {
+    join('before').die();
+    world.restoredRevision = world.revision;
+    world.changeLeader();
+    world.pass(HOUR + MINUTE);
+    join('after');
+    expect([hours(), record().gap]).toEqual([[1], undefined]);
+  });
+});
+
+describe('attempts', () => {
+  it('doubles the back-off, through a change of leader, and gives up after the last attempt', () => {
+    join('a', { ...HOURLY, attempts: 3 }).ending = 'failed';
+    world.pass(HOUR + SECOND);
+    world.changeLeader();
+    world.pass(MINUTE);
+    expect(history().map(({ startedAt }) => startedAt - START - HOUR)).toEqual([0, 5000, 15_000]);
+    expect(record().last).toMatchObject({ outcome: 'failed', failures: 3, error: 'no database' });
+  });
+
+  it.each([
+    ['stopped', 31, undefined],
+    ['lost', 10, 'abandoned'],
+  ])('after attempts that are %s', (outcome, count, last) => {
+    const instance = hanging('a');
+    world.pass(HOUR);
+    for (let round = 0; round < 30 && instance.end(outcome); round++) world.settle();
+    expect([runs.length, record().last?.outcome]).toEqual([count, last]);
+  });
+
+  it('counts a success after the loss of the hold, if nobody else was given the run', () => {
+    const instance = hanging('a');
+    world.pass(HOUR);
+    instance.die();
+    world.pass(MINUTE);
+    expect(instance.end('succeeded')).toBe(true);
+    instance.offer();
+    world.settle();
+    expect(hours()).toEqual([1]);
+    expect(history()).toMatchObject([{ outcome: 'succeeded' }]);
+  });
+
+  it('repeats a run elsewhere when its lock is removed, and refuses the late report', () => {
+    const first = hanging('a');
+    world.pass(HOUR);
+    hanging('b');
+    world.delete('report/a');
+    world.settle();
+    expect(runs.at(-1)).toEqual({ hour: 1, attempt: 2, by: 'b' });
+    expect([first.order(), first.end('succeeded')]).toEqual([undefined, false]);
+  });
+
+  it('passes over an instance that does not begin, which is no attempt', () => {
+    join('frozen').isFrozen = true;
+    world.pass(HOUR);
+    join('b');
+    world.pass(3 * SECOND);
+    expect(runs).toEqual([{ hour: 1, attempt: 1, by: 'b' }]);
+  });
+
+  it('leaves an order where it is while another program holds the lock', () => {
+    join('a');
+    join('b');
+    world.put('report/by-hand', '', world.grant());
+    world.pass(HOUR);
+    const { changes } = world;
+    world.pass(MINUTE);
+    expect(world.changes).toBe(changes);
+    world.now.wall += 2 * HOUR;
+    world.pass(MINUTE);
+    world.delete('report/by-hand');
+    world.settle();
+    expect(hours()).toEqual([3]);
+  });
+
+  it('fails an attempt at its time limit', () => {
+    const instance = hanging('a', { ...HOURLY, timeLimit: MINUTE, attempts: 1 });
+    world.pass(HOUR + MINUTE - 1);
+    expect(instance.order()).toBeDefined();
+    world.pass(1);
+    expect(instance.order()).toBeUndefined();
+    expect(record().last).toMatchObject({ outcome: 'failed', error: /time limit/ });
+  });
+
+  it('keeps the last 100, and forgets them when the job is retired', () => {
+    const instance = join('a');
+    world.pass(255 * HOUR);
+    expect(history().map(({ due }) => (due - START) / HOUR)).toEqual(hours().slice(-100));
+    expect(world.under('report.job/history/')).toHaveLength(11);
+    world.control('report', { paused: { reason: '', by: '', at: 0 } });
+    instance.die();
+    world.delete('report.job/record');
+    world.settle();
+    expect(world.under('')).toEqual([]);
+  });
+
+  it('spreads the runs of many jobs', () => {
+    for (let job = 0; job < 30; job++) {
+      for (const id of ['a', 'b', 'c']) join(id, HOURLY, `job-${job}`).ending = undefined;
+    }
+    world.pass(HOUR);
+    expect(['a', 'b', 'c'].map((id) => runs.filter(({ by }) => by === id).length)).toEqual([
+      10, 10, 10,
+    ]);
+  });
+});
+
+describe('an operator', () => {
+  const paused = { reason: 'migration', by: 'ann', at: START };
+
+  it('pauses a job, may still run it, and resumes it under its policy', () => {
+    join('a');
+    world.control('report', { paused });
+    world.pass(3.5 * HOUR);
+    world.control('report', { requests: [{ due: world.now.wall }] });
+    world.settle();
+    world.control('report', { paused: undefined });
+    world.pass(HOUR);
+    expect(hours()).toEqual([3.5, 3, 4]);
+  });
+
+  it('makes up for paused times, which then do not run again', () => {
+    join('a', { ...HOURLY, missed: 'all' });
+    world.control('report', { paused });
+    world.pass(3.5 * HOUR);
+    world.control('report', { requests: [{ from: START + HOUR, to: START + 2 * HOUR }] });
+    world.settle();
+    world.control('report', { paused: undefined });
+    world.settle();
+    expect(hours()).toEqual([1, 2, 3]);
+  });
+
+  it('stops a run, which is not repeated', () => {
+    const instance = hanging('a');
+    world.pass(HOUR);
+    join('b');
+    world.control('report', { cancel: START + HOUR });
+    world.settle();
+    expect([instance.order(), instance.end('stopped')]).toEqual([undefined, false]);
+    world.pass(30 * MINUTE);
+    expect([hours(), record().last.outcome]).toEqual([[1], 'cancelled']);
+  });
+
+  it('drains an instance under a prefix, until it is let back', () => {
+    join('a', HOURLY, 'pay/report');
+    join('a', HOURLY, 'mail');
+    world.put(drainKey('pay/', 'a'), '');
+    world.pass(HOUR);
+    expect([record('pay/report').last, runs.length]).toEqual([undefined, 1]);
+    world.delete(drainKey('pay/', 'a'));
+    world.settle();
+    expect(runs).toHaveLength(2);
+  });
+});
+
+describe("other programs' keys", () => {
+  it('waits for a library of 0.11.0, and repeats the run that it leaves', () => {
+    join('a');
+    const lease = world.grant();
+    world.put('report.job/run/1f-1', 'old:1', lease);
+    world.pass(HOUR);
+    const due = START + HOUR;
+    const run = { due, attempt: 1, failures: 0, outcome: 'running', owner: 'old:1', token: 9 };
+    world.put('report.job/record', { ...record(), after: due, next: due + HOUR, run });
+    world.pass(MINUTE);
+    expect(runs).toEqual([]);
+    world.endLease(lease);
+    world.settle();
+    expect(runs).toEqual([{ hour: 1, attempt: 2, by: 'a' }]);
+  });
+
+  it('refuses a wrong offer, and a record that it does not understand', () => {
+    expect(join('a', { evry: HOUR }).order().refused).toMatch(/one of every, .* not "evry"/);
+    world.put('report.job/record', '{"after":"yesterday"}');
+    expect(join('b').order().refused).toMatch(/is no job's record/);
+    expect(record()).toEqual({ after: 'yesterday' });
+  });
+
+  it("leaves data alone that only looks like a job's or a group's", () => {
+    const keys = ['report', 'control', 'history/000000000001', 'run/to-x', 'instances/a'];
+    for (const key of keys) world.put(`my.job/${key}`, { requests: [] });
+    for (const key of ['plan', 'standings', 'to-x', 'reports/1']) world.put(`my.group/${key}`, {});
+    world.put('my.group/to-do', 'milk', world.grant());
+    world.put('my.job/run/to-do', 'milk', world.grant());
+    world.pass(HOUR);
+    expect(world.changes).toBe(0);
+  });
+});
