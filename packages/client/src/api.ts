@@ -68,7 +68,7 @@ export interface RecipeOptions extends Pick<LockOptions, 'ttl' | 'margin' | 'own
 export interface JobOptions extends RecipeOptions {
   /** The job is due at each multiple of this since 1970, so 3,600,000 is on the hour. */
   readonly every?: number | undefined;
-  /** Minute, hour, day, month and weekday, as in a crontab. */
+  /** Minute, hour, day, month and weekday, as in a crontab. Seconds may come first. */
   readonly cron?: string | undefined;
   /** Such as `Europe/Berlin` or `UTC`. */
   readonly timeZone?: string | undefined;
@@ -78,6 +78,8 @@ export interface JobOptions extends RecipeOptions {
   readonly attempts?: number | undefined;
   /** The pause after the first failure. It doubles, up to ten minutes. Default: 5,000. */
   readonly backoff?: number | undefined;
+  /** After this long, an attempt has failed, and its work is asked to stop. Default: no limit. */
+  readonly timeLimit?: number | undefined;
 }
 
 export interface JobRun {
@@ -94,6 +96,8 @@ export interface GroupOptions extends RecipeOptions {
   readonly partitions: number;
   /** What this instance publishes, such as its address. Default: empty. */
   readonly value?: string | undefined;
+  /** A name of its own, by which this instance gets its partitions back after a restart. */
+  readonly instance?: string | undefined;
 }
 
 export type PartitionWork = (hold: Hold, partition: number) => unknown;

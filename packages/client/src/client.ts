@@ -26,13 +26,13 @@ import { type Signal, Trigger } from './async/trigger.ts';
 import { onAbort, waitFor } from './async/wait.ts';
 import { Connection, type Dial } from './connection/connection.ts';
 import { ClientClosedError, LockBusyError } from './errors.ts';
-import { prefixRange, type TxnResponse } from './etcd.ts';
+import { type KeyRange, prefixRange, type TxnResponse } from './etcd.ts';
 import { type Claim, electionClaim, leadClaim, lockClaim, semaphoreClaim } from './queue/claim.ts';
 import { Contender } from './queue/contender.ts';
 import type { Context } from './queue/context.ts';
 import { LeasePool } from './queue/lease-pool.ts';
 import type { Place, QueueContext } from './queue/place.ts';
-import { WatchedConfig } from './recipes/config.ts';
+import { keysOf, WatchedConfig } from './recipes/config.ts';
 import {
   followLeaders,
   LeaderHold,
@@ -43,26 +43,32 @@ import {
 } from './recipes/election.ts';
 import { KeyHold } from './recipes/hold.ts';
 import type { Kind } from './recipes/hold-states.ts';
+import { instancesIn, instancesRange } from './recipes/instances.ts';
 import { bytesOf, type Change, keyOf, readEntries, write } from './recipes/keys.ts';
 import { lead } from './recipes/lead.ts';
 import { keepProbing, statusOf } from './recipes/status.ts';
 import { readSnapshot } from './streams/key-cache.ts';
 import { Renewals } from './streams/renewals.ts';
 import { Watches } from './streams/watches.ts';
-import { Report, type WaitFailure } from './telemetry/report.ts';
-import { callGroup, callJob, type RecipeClient } from './work/calls.ts';
-import { groupPrefix, readView } from './work/group.ts';
-import { instancesOf, viewOf } from './work/group-plan.ts';
+import { Report, type Reporter, UNREPORTED, type WaitFailure } from './telemetry/report.ts';
+import { share } from './work/group.ts';
+import { schedule } from './work/job.ts';
+import type { WorkClient } from './work/worker.ts';
 
 const JOINS_MAX = 64;
 
+type Cancellable = { readonly signal?: Signal | undefined };
 type Task<T> = (signal: Signal) => Promise<T>;
 type Work<T> = (hold: Hold) => T | Promise<T>;
 type WorkArguments<Options, W> = [W] | [Options, W];
 
+function checkWork<W>(work: W): W {
+  if (typeof work !== 'function') throw new TypeError('The last argument must be a function');
+  return work;
+}
+
 function optionsAndWork<Options, W>(rest: WorkArguments<Options, W>): [Partial<Options>, W] {
-  if (typeof rest.at(-1) !== 'function')
-    throw new TypeError('The last argument must be a function');
+  checkWork(rest.at(-1));
   return rest.length === 1 ? [{}, rest[0]] : rest;
 }
 
@@ -98,6 +104,7 @@ export async function connectThrough(
 
 class EtcdClient implements Client {
   readonly #context: QueueContext;
+  readonly #workClient: WorkClient;
   /** Cancels reads and writes of keys. They end last: work that is finishing may need them. */
   readonly #reads: Context['closers'] = new Set();
   #isClosed = false;
@@ -116,6 +123,11 @@ class EtcdClient implements Client {
       unreleased: new Set(),
     };
     this.#context = { ...context, leases: new LeasePool(context), places: new Map() };
+    this.#workClient = {
+      context,
+      hold: (claim, signal, isOffer) => this.#holdForWork(claim, signal, isOffer),
+      untilClosed: (signal, task) => this.#request({ signal }, task),
+    };
   }
 
   async lock(name: string, options: LockOptions = {}): Promise<KeyHold> {
@@ -195,22 +207,24 @@ class EtcdClient implements Client {
     return this.#request(options, (signal) => requestStepDown(this.#context, name, signal));
   }
 
-  schedule(name: string, options: JobOptions, work: JobWork): Promise<void> {
-    return callJob(this.#forRecipes(), name, options, work);
+  async schedule(name: string, options: JobOptions, work: JobWork): Promise<void> {
+    return schedule(this.#workClient, name, options, checkWork(work));
   }
 
-  share(name: string, options: GroupOptions, work: PartitionWork): Promise<void> {
-    return callGroup(this.#forRecipes(), name, options, work);
+  async share(name: string, options: GroupOptions, work: PartitionWork): Promise<void> {
+    return share(this.#workClient, name, options, checkWork(work));
   }
 
-  async instances(name: string, options: CancelOptions = {}): Promise<Instance[]> {
-    checkOptions(options, ['signal']);
-    return instancesOf(await readView(this, checkName('name', name), options.signal));
+  instances(name: string, options: CancelOptions = {}): Promise<Instance[]> {
+    return this.#read(options, async (signal) => {
+      const range = instancesRange(name);
+      const snapshot = await readSnapshot(this.#context.connection, range, signal);
+      return instancesIn(keysOf(snapshot, range.key.length));
+    });
   }
 
   async watchInstances(name: string, options: CancelOptions = {}): Promise<Config<Instance[]>> {
-    const prefix = groupPrefix(checkName('name', name));
-    return this.config(prefix, (keys) => instancesOf(viewOf(name, keys)), options);
+    return this.#config(instancesRange(name), instancesIn, options);
   }
 
   async config<T>(
@@ -218,15 +232,22 @@ class EtcdClient implements Client {
     parse: (keys: Map<string, Buffer>) => T,
     options: ConfigOptions<T> = {},
   ): Promise<Config<T>> {
+    return this.#config(prefixRange(checkName('prefix', prefix)), parse, options);
+  }
+
+  #config<T>(
+    range: KeyRange,
+    parse: (keys: Map<string, Buffer>) => T,
+    options: ConfigOptions<T>,
+  ): Promise<Config<T>> {
     checkOptions(options, ['signal', 'initial']);
     if (typeof parse !== 'function') throw new TypeError('parse must be a function');
     return this.#request({ signal: options.signal }, async (signal) => {
-      const range = prefixRange(checkName('prefix', prefix));
       const first = await ('initial' in options
         ? { initial: options.initial }
         : readSnapshot(this.#context.connection, range, signal));
       signal.throwIfAborted();
-      return new WatchedConfig(this.#context, prefix, parse, first);
+      return new WatchedConfig(this.#context, range, parse, first);
     });
   }
 
@@ -290,14 +311,15 @@ class EtcdClient implements Client {
 
   /** A waiter that loses its key joins again at the tail. */
   #hold<H extends KeyHold>(
-    Class: new (context: Context, place: Place, kind: Kind, report: Report) => H,
+    Class: new (context: Context, place: Place, kind: Kind, report: Reporter) => H,
     claim: Claim,
-    { signal }: CancelOptions,
+    { signal }: Cancellable,
     kind: Kind = 'manual',
+    reporter?: Reporter,
   ): Promise<H> {
     const giveUpAt = clock.now() + claim.waitMs;
     return this.#request({ signal }, async (cancelled) => {
-      const report = new Report(claim.names, claim.kind);
+      const report = reporter ?? new Report(claim.names, claim.kind);
       let place: Place | undefined;
       try {
         const { connection } = this.#context;
@@ -315,13 +337,11 @@ class EtcdClient implements Client {
     });
   }
 
-  #forRecipes(): RecipeClient {
-    return {
-      keys: this,
-      hold: async (name, options) =>
-        this.#hold(KeyHold, lockClaim([name], options), options, 'work'),
-      untilClosed: (signal, task) => this.#request({ signal }, task),
-    };
+  async #holdForWork(claim: Claim, signal: Signal, isOffer: boolean): Promise<KeyHold> {
+    const unreported = isOffer ? UNREPORTED : undefined;
+    const hold = await this.#hold(KeyHold, claim, { signal }, 'work', unreported);
+    if (isOffer) this.#context.unreleased.delete(hold);
+    return hold;
   }
 
   #write(change: Change, options: WriteOptions): Promise<TxnResponse> {
@@ -331,7 +351,7 @@ class EtcdClient implements Client {
     );
   }
 
-  #request<T>(options: CancelOptions, task: Task<T>): Promise<T> {
+  #request<T>(options: Cancellable, task: Task<T>): Promise<T> {
     if (this.#isClosed) return Promise.reject(new ClientClosedError());
     return this.#cancellable(this.#context.closers, options, task);
   }
@@ -343,7 +363,7 @@ class EtcdClient implements Client {
   /** Runs `task` with a signal that fires with the caller's, and when `closers` are called. */
   async #cancellable<T>(
     closers: Context['closers'],
-    options: CancelOptions,
+    options: Cancellable,
     task: Task<T>,
   ): Promise<T> {
     checkOptions(options, ['signal']);

@@ -164,6 +164,8 @@ export const TXN = method<TxnRequest, TxnResponse>('KV/Txn', wire.TxnRequest, wi
 export const QUEUE_TXN: typeof TXN = { ...TXN };
 /** Puts a contender's key as part of a joint hold. Older members and etcd do not have it. */
 export const JOIN: typeof TXN = { ...TXN, path: '/lockstep.Client/Join', isOptional: true };
+/** Asks whether the cluster can run a job or a group with this offer. It writes nothing. */
+export const CHECK_OFFER: typeof TXN = { ...JOIN, path: '/lockstep.Client/CheckOffer' };
 export const PIPELINE = method<PipelineRequest, PipelineResponse>(
   '/lockstep.Client/Pipeline',
   wire.PipelineRequest,

@@ -38,3 +38,4 @@ export {
   UnreachableError,
 } from './errors.ts';
 export { JOINT_OWNER } from './queue/claim.ts';
+export { RUN_DETAILS } from './work/job.ts';

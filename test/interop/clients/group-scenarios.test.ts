@@ -1,86 +1,120 @@
-// What every client promises of shared work.
+// What every client does as an instance of a group. Who gets which partition is decided by the
+// cluster, and tested in packages/controller.
 import { describe, expect, it } from 'vitest';
-import { useMember } from '../../../packages/client/test/harness.ts';
-import { type GroupOptions, RECIPE_LANGUAGES, type Turn } from './programs.ts';
-import { heldBy, settle } from './shares.ts';
+import { LONG, useMember } from '../../../packages/client/test/harness.ts';
+import { type Connect, type GroupOptions, LANGUAGES, WORK_ERROR } from './programs.ts';
+import { heldBy, reach, settle } from './shares.ts';
 import { useStage } from './stage.ts';
 
 const member = useMember();
 
-describe.each(RECIPE_LANGUAGES)('a group in $language', ({ command }) => {
+describe.each(LANGUAGES)('a group in $language', ({ command, has }) => {
   let name: string;
   const { connect, queued, remove } = useStage(command, member, (next) => {
     name = next;
   });
-  async function join(options: GroupOptions) {
-    const client = await connect();
+  async function join(options: GroupOptions, more: Partial<Connect> = {}) {
+    const client = await connect(more);
     return { ...client, ...client.share(options) };
   }
-  const reach = (turns: () => Promise<Turn[]>, expected: Partial<Turn>[]) =>
-    expect.poll(turns).toMatchObject(expected);
+  const offers = () => `${name}.group/instances`;
+  const values = async (lock: string) =>
+    (await member.queue(lock)).map(({ value }) => JSON.parse(`${value}`));
+  const reports = () => values(`${name}.group/reports`);
+  const partitionsOf = async (instance: Parameters<typeof heldBy>[0]) =>
+    (await heldBy(instance)).map(({ subject }) => subject).sort();
 
-  it('shares evenly, and moves only what a join or an exit needs', async () => {
-    const instances = [await join({ partitions: 13 })];
-    let before = await settle(instances, 13);
-    async function moves(): Promise<number> {
-      const tokens = await settle(instances, 13);
-      const moved = tokens.filter((token, partition) => token !== before[partition]);
-      expect(tokens.every((token, partition) => token >= before[partition]!)).toBe(true);
-      before = tokens;
-      return moved.length;
-    }
-    for (const least of [6, 4, 3]) {
-      instances.push(await join({ partitions: 13 }));
-      expect(await moves()).toBe(least);
-    }
-    for (const how of ['close', 'cancel'] as const) {
-      const leaver = instances.shift()!;
-      const { length } = await heldBy(leaver);
-      await leaver[how]();
-      await leaver.endsWith('ok');
-      expect(await moves()).toBe(length);
-    }
-  });
-
-  it('lets a partition that moves finish its work first', async () => {
+  it('lets a partition that moves finish its work first, and leaves the other alone', async () => {
     const first = await join({ partitions: 2, onStop: 'stay' });
-    await settle([first], 2);
+    const before = await settle([first], 2);
     const second = await join({ partitions: 2 });
-    await queued(2, `${name}.partition/1`);
-    const flags = async () => (await first.turns()).sort((a, b) => a.subject - b.subject);
-    await reach(flags, [{ flags: 'valid' }, { flags: 'stopping valid' }]);
-    expect(await second.turns()).toEqual([]);
-    await first.end('return', 1);
-    await reach(second.turns, [{ subject: 1, flags: 'valid' }]);
+    await expect.poll(() => heldBy(first)).toHaveLength(1);
+    const moving = (await first.turns()).find(({ flags }) => flags !== 'valid')!;
+    expect(moving.flags).toBe('stopping valid');
+    await queued(2, `${name}.partition/${moving.subject}`);
+    await reach(second);
+    await first.end('return', moving.subject);
+    const after = await settle([first, second], 2);
+    expect(before.filter((token) => !after.includes(token))).toEqual([moving.token]);
   });
 
-  it('keeps a spare instance, which takes over', async () => {
-    const first = await join({ partitions: 1 });
-    const [token] = await settle([first], 1);
-    const spare = await join({ partitions: 1 });
-    await queued(2, `${name}.group/instances`);
-    expect(await settle([first, spare], 1)).toEqual([token]);
-    await first.close();
-    await settle([spare], 1);
+  it('signals a moving partition after the grace, and no other', async () => {
+    const first = await join({ partitions: 2, onStop: 'stay' }, { grace: 1 });
+    await settle([first], 2);
+    await join({ partitions: 2 });
+    const flags = async () => (await first.turns()).map((turn) => turn.flags).sort();
+    await expect.poll(flags).toEqual(['stopping signal', 'valid']);
   });
 
-  it('starts work again that fails, returns or is lost, and leaves the rest alone', async () => {
-    const only = await join({ partitions: 4 });
-    const before = await settle([only], 4);
+  it.each(['close', 'cancel'] as const)(
+    'keeps its locks after a %s, until its work ends',
+    async (how) => {
+      const first = await join({ partitions: 1, onStop: 'stay' });
+      await settle([first], 1);
+      const leaving = first[how]();
+      const isSignalled = how === 'cancel' && has.includes('cancelled work');
+      await reach(first, { flags: isSignalled ? 'stopping signal valid' : 'stopping valid' });
+      const next = await join({ partitions: 1 });
+      await queued(2, `${name}.partition/0`);
+      await first.endsWith('pending');
+      await first.end();
+      await leaving;
+      await first.endsWith('ok');
+      await settle([next], 1);
+      await queued(1, offers());
+    },
+  );
+
+  it('starts work again that fails, returns or is lost, and reports only failures', async () => {
+    const only = await join({ partitions: 5 });
+    const before = await settle([only], 5);
     await only.end('throw', 0);
-    await only.end('return', 1);
-    await remove(0, `${name}.partition/2`);
-    await expect.poll(only.turns).toHaveLength(7);
-    const after = await settle([only], 4);
-    expect(after.map((token, at) => token > before[at]!)).toEqual([true, true, true, false]);
+    await only.end('fatal', 1);
+    await only.end('return', 2);
+    await remove(0, `${name}.partition/3`);
+    const failures = async () => (await reports())[0]?.failures;
+    await expect.poll(failures).toEqual({ 0: 1, 1: 1 });
+    expect((await reports())[0].error).toContain(WORK_ERROR);
+    await expect.poll(only.turns).toHaveLength(9);
+    const after = await settle([only], 5);
+    expect(after.map((token, at) => token > before[at]!)).toEqual([true, true, true, true, false]);
+    await only.end('return', 0);
+    await expect.poll(failures).toEqual({ 1: 1 });
   });
 
-  it('stops and joins again after it has lost its place', async () => {
+  it('loses its partitions to another instance if its work always fails', async () => {
+    const failing = await join({ partitions: 4, endings: Array(200).fill('throw') });
+    await expect.poll(async () => (await failing.turns()).length).toBeGreaterThanOrEqual(4);
+    await settle([await join({ partitions: 4 })], 4);
+    await failing.endsWith('pending');
+  });
+
+  it('stops, and offers itself with a new id, after it has lost its offer', async () => {
     const only = await join({ partitions: 2 });
     await settle([only], 2);
-    await remove(0, `${name}.group/instances`);
+    const [before] = await only.instances();
+    await remove(0, offers());
     await expect.poll(only.turns).toHaveLength(4);
     await settle([only], 2);
+    expect(await only.instances()).toEqual([
+      { ...before, id: expect.not.stringMatching(before!.id) },
+    ]);
+  });
+
+  it('answers when it is asked, and gets its partitions back by its name', async () => {
+    const [ann, bob] = [
+      await join({ partitions: 6, instance: 'ann' }),
+      await join({ partitions: 6, instance: 'bob' }),
+    ];
+    await expect.poll(reports).toMatchObject([{ answer: 3 }, { answer: 3 }]);
+    const offered = { partitions: 6, ttl: LONG.ttl, reports: true };
+    expect(await values(offers())).toMatchObject([offered, offered]);
+    await settle([ann, bob], 6);
+    const [ofAnn, ofBob] = [await partitionsOf(ann), await bob.turns()];
+    await ann.close();
+    const again = await join({ partitions: 6, instance: 'ann' });
+    await expect.poll(() => partitionsOf(again)).toEqual(ofAnn);
+    expect(await bob.turns()).toEqual(ofBob);
   });
 
   it('lists and follows the instances, with their values and shares', async () => {
@@ -98,49 +132,14 @@ describe.each(RECIPE_LANGUAGES)('a group in $language', ({ command }) => {
     await expect.poll(observer.watchedInstances).toMatchObject(next);
   });
 
-  it('refuses an instance with another number of partitions, and disturbs nobody', async () => {
+  it('is refused with a wrong number or another one, and disturbs nobody', async () => {
     const first = await join({ partitions: 4 });
     const before = await settle([first], 4);
+    for (const partitions of [0, 65_537]) await (await join({ partitions })).endsWith('invalid');
     const wrong = await join({ partitions: 8 });
     await wrong.endsWith('RefusedError');
-    expect(await wrong.turns()).toEqual([]);
-    await queued(1, `${name}.group/instances`);
+    await reach(wrong);
+    await queued(1, offers());
     expect(await settle([first], 4)).toEqual(before);
-  });
-
-  it('changes the number only after all work on the old partitions has ended', async () => {
-    const old = await join({ partitions: 1, onStop: 'stay' });
-    await settle([old], 1);
-    const closing = old.close();
-    await queued(0, `${name}.group/instances`);
-    const next = await join({ partitions: 3 });
-    await queued(1, `${name}.group/instances`);
-    // These round trips give a client that does not wait the time to write its plan.
-    for (let round = 0; round < 20; round++) await next.instances();
-    const ended = await next.put(`${name}-ended`, '');
-    await old.end();
-    await closing;
-    expect(Math.min(...(await settle([next], 3)))).toBeGreaterThan(Number(ended));
-  });
-
-  it('replaces a plan that a frozen instance should have written', async () => {
-    const frozen = await member.connect();
-    const owner = JSON.stringify({ partitions: 4, owner: 'frozen', value: '' });
-    const hold = await frozen.lock(`${name}.group/instances/0000000000000000`, {
-      owner,
-      ttl: 120_000,
-    });
-    const live = await join({ partitions: 4 });
-    await expect.poll(() => heldBy(live)).toHaveLength(2);
-    await hold.release();
-    await settle([live], 4);
-  });
-
-  it('refuses a wrong number, and a plan that it does not understand', async () => {
-    for (const partitions of [0, -1, 65_537])
-      await (await join({ partitions })).endsWith('invalid');
-    await member.put(`${name}.group/plan`, '{"partitions":2,"shares":{"a":[2]}}');
-    await (await join({ partitions: 2 })).endsWith('RefusedError');
-    await queued(0, `${name}.group/instances`);
   });
 });

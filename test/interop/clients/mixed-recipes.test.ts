@@ -1,6 +1,8 @@
 // One job and one group, with an instance in each language at once.
+// @module-tag release
 import { afterAll, afterEach, expect, it } from 'vitest';
 import { useMember } from '../../../packages/client/test/harness.ts';
+import { DAILY, jobKeys, LAST } from '../../../packages/client/test/jobs.ts';
 import { LANGUAGES, Program } from './programs.ts';
 import { heldBy, settle } from './shares.ts';
 
@@ -14,32 +16,27 @@ afterAll(async () => {
   expect((await Promise.all(programs.map((program) => program.stop()))).join('')).toBe('');
 });
 
-it('passes a job from language to language, through a change of the clocks', async () => {
-  const [cron, timeZone, after] = ['30 2 * * *', 'Europe/Berlin', Date.UTC(2025, 2, 28)];
-  const record = { schedule: `${cron} ${timeZone}`, after, next: after + 1 };
-  await member.put('report.job/record', JSON.stringify(record));
+it('passes a run from language to language, as each of them stops', async () => {
+  const { miss, recorded } = jobKeys(member, () => 'report');
+  await miss();
   const clients = await connectAll('report');
-  const calls = [];
-  for (const client of clients) {
-    calls.push(client.schedule({ cron, timeZone, missed: 'all', backoff: 1 }));
-    await expect.poll(() => member.queue('report.job/run')).toHaveLength(calls.length);
+  const calls = clients.map((client) => client.schedule({ ...DAILY, onStop: 'stay' }));
+  await expect.poll(() => member.queue('report.job/instances')).toHaveLength(calls.length);
+  for (let attempt = 1; calls.length > 0; attempt++) {
+    const held = () => Promise.all(calls.map(heldBy));
+    await expect
+      .poll(async () => (await held()).flat())
+      .toMatchObject([{ subject: LAST, attempt }]);
+    const [call] = calls.splice(
+      (await held()).findIndex(({ length }) => length > 0),
+      1,
+    );
+    await call!.cancel();
+    await expect.poll(() => heldBy(call!)).toEqual([]);
+    await call!.end('throw');
+    await call!.endsWith('ok');
   }
-  // Each language finishes a run. Then the first fails, and the second tries again.
-  const seen: string[] = [];
-  for (const [round, ending] of [
-    ...calls.map(() => 'return' as const),
-    'throw' as const,
-  ].entries()) {
-    const call = calls[round % calls.length]!;
-    await expect.poll(() => heldBy(call)).toHaveLength(1);
-    await expect.poll(() => member.queue('report.job/run')).toHaveLength(calls.length);
-    seen.push(new Date((await heldBy(call))[0]!.subject).toISOString().slice(5, 16));
-    await call.end(ending);
-  }
-  const days = ['03-28T01', '03-29T01', '03-30T01', '03-31T00', '04-01T00', '04-02T00', '04-03T00'];
-  expect(seen).toEqual(days.slice(0, seen.length).map((day) => `${day}:30`));
-  await expect.poll(() => heldBy(calls[1 % calls.length]!)).toMatchObject([{ attempt: 2 }]);
-  await Promise.all(calls.map((call) => call.cancel()));
+  await recorded(...clients.map(() => ({ outcome: 'stopped' as const })));
 });
 
 it('shares partitions among all languages, as each of them leaves', async () => {
@@ -47,6 +44,10 @@ it('shares partitions among all languages, as each of them leaves', async () => 
   const calls = clients.map((client, at) =>
     client.share({ partitions: 23, value: LANGUAGES[at]!.language }),
   );
+  // Until all have earned their shares, more may move than an exit needs.
+  const answers = async () =>
+    (await member.queue('orders.group/reports')).map(({ value }) => JSON.parse(`${value}`).answer);
+  await expect.poll(answers).toEqual(calls.map(() => 3));
   let before = await settle(calls, 23);
   const listed = await clients[0]!.instances();
   expect(listed.map(({ value }) => value).sort()).toEqual(

@@ -74,7 +74,8 @@ async function takeTurn(turns, { endings = [], onStop, log }, hold, subject, att
   });
   note('end');
   turn.hasEnded = true;
-  if (ending === 'throw') throw new SyntaxError();
+  if (ending === 'throw') throw new SyntaxError('the work has failed');
+  if (ending === 'fatal') throw 'the work has failed';
 }
 
 const entryOf = (entry) =>

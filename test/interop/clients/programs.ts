@@ -50,8 +50,8 @@ export const LANGUAGES: readonly Language[] = [
   ...(isLong ? language('Java on virtual threads', JAVA_CLASSES, [...JAVA, 'virtual'], ALL) : []),
 ];
 
-/** The recipes' scenarios wait for real time. In a short run, mixed-recipes.test.ts has the others. */
-export const RECIPE_LANGUAGES: readonly Language[] = isLong ? LANGUAGES : LANGUAGES.slice(0, 1);
+/** The message of what a recipe's work throws. */
+export const WORK_ERROR = 'the work has failed';
 
 /** Durations are in milliseconds, and `tls` has file names. */
 export interface Connect {
@@ -75,7 +75,12 @@ export interface Options extends Partial<Record<'ttl' | 'margin' | 'wait' | 'per
   readonly jobs?: string;
 }
 
+/** `fatal` is the worst that work can throw: Java's Error, a panic, or a value that is no error. */
+type Ending = 'return' | 'throw' | 'fatal';
+
 interface RecipeOptions extends Pick<Options, 'ttl' | 'margin' | 'owner'> {
+  /** How the first turns end by themselves. Later ones last until `end`. */
+  readonly endings?: readonly Ending[];
   /** What work does when it is asked to finish: it returns, or `stay`s until it is told to end. */
   readonly onStop?: 'stay';
   /** Work appends `["begin" or "end", DUE or PARTITION, TOKEN]` to this file, as a line of JSON. */
@@ -89,13 +94,13 @@ export interface JobOptions extends RecipeOptions {
   readonly missed?: 'latest' | 'all' | 'none';
   readonly attempts?: number;
   readonly backoff?: number;
-  /** How the first runs end by themselves. Later ones last until `end`. */
-  readonly endings?: readonly ('return' | 'throw')[];
+  readonly timeLimit?: number;
 }
 
 export interface GroupOptions extends RecipeOptions {
   readonly partitions: number;
   readonly value?: string;
+  readonly instance?: string;
 }
 
 /** One call of a recipe's work. `subject` is the due time or the partition. */
@@ -257,8 +262,8 @@ export class Program {
   #recipe(client: string, how: string, name: string, options: JobOptions | GroupOptions) {
     const id = randomUUID();
     const seen = () => this.#ask<{ turns: Turn[]; outcome: string }>('turns', id);
-    /** Ends the running work for this subject, or all running work. `fatal` is Java's Error. */
-    const end = (ending: 'return' | 'throw' | 'fatal' = 'return', subject: number | null = null) =>
+    /** Ends the running work for this subject, or all running work. */
+    const end = (ending: Ending = 'return', subject: number | null = null) =>
       this.#ask('end', id, ending, subject);
     void this.#ask('recipe', id, client, how, name, { ...LONG, ...options });
     this.#cleanups.push(end);

@@ -1,10 +1,14 @@
-// What the instances of a group hold, as their work sees it.
+// What the instances of a job or group hold, as their work sees it.
 import { expect } from 'vitest';
 import type { Turn } from './programs.ts';
 
 interface Sharer {
   turns(): Promise<Turn[]>;
 }
+
+/** Waits until the instance has had exactly these turns. */
+export const reach = ({ turns }: Sharer, ...expected: Partial<Turn>[]) =>
+  expect.poll(turns).toMatchObject(expected);
 
 export const heldBy = async ({ turns }: Sharer) =>
   (await turns()).filter(({ flags }) => flags === 'valid');

@@ -41,6 +41,8 @@ export interface CallOptions {
   readonly once?: boolean;
   /** Called for each attempt that may have been applied, or may be applied later. */
   readonly onUnanswered?: () => void;
+  /** The error for a refusal. Default: a `RefusedError` with the member's message. */
+  readonly errorOf?: (failure: Failure) => Error;
 }
 
 export type Dial = (endpoint: Endpoint, lookup: LookupFunction) => Channel;
@@ -180,7 +182,7 @@ export class Connection {
         if (once && !hadNoEffect(failure) && !needsLogin(failure)) {
           throw new UnknownOutcomeError(`${session.address}: ${describe(failure)}`);
         }
-        if (isFinal) throw refusalOf(failure);
+        if (isFinal) throw (options.errorOf ?? refusalOf)(failure);
         signal?.throwIfAborted();
         if (wasNotProposed(failure)) continue;
         // Endpoints that have never answered must not use up the time before all have been tried.

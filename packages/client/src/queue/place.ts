@@ -20,7 +20,7 @@ import { sweep } from './sweep.ts';
 const LEAVE_MS_MIN = 1000;
 const LEAVE_MS_MAX = 5000;
 /** With this much in keys and values, every request stays below the pipeline's 16 KiB. */
-const PIPELINED_BYTES_MAX = 1024;
+export const PIPELINED_BYTES_MAX = 1024;
 
 export interface QueueContext extends Context {
   readonly leases: LeasePool;

@@ -1,12 +1,12 @@
 import type { Config } from '../api.ts';
 import { Latest } from '../async/latest.ts';
-import { prefixRange } from '../etcd.ts';
+import type { KeyRange } from '../etcd.ts';
 import type { Context } from '../queue/context.ts';
 import { KeyCache, type Snapshot } from '../streams/key-cache.ts';
 
 type Parse<T> = (keys: Map<string, Buffer>) => T;
 
-/** The keys under a prefix as one parsed value. It never shows half of a transaction. */
+/** The keys under the prefix `range.key` as one value. It never shows half of a transaction. */
 export class WatchedConfig<T> implements Config<T> {
   readonly #context: Context;
   readonly #latest: Latest<T>;
@@ -15,8 +15,12 @@ export class WatchedConfig<T> implements Config<T> {
   #parseError: unknown;
 
   /** Throws what `parse` throws for the first snapshot: there is no good value to keep. */
-  constructor(context: Context, prefix: string, parse: Parse<T>, first: Snapshot | { initial: T }) {
-    const range = prefixRange(prefix);
+  constructor(
+    context: Context,
+    range: KeyRange,
+    parse: Parse<T>,
+    first: Snapshot | { initial: T },
+  ) {
     const read = (snapshot: Snapshot): T => {
       const value = parse(keysOf(snapshot, range.key.length));
       if (value instanceof Promise) throw new TypeError('parse must not be an async function');
@@ -70,7 +74,7 @@ export class WatchedConfig<T> implements Config<T> {
 }
 
 /** Sorted, so that every client parses the same map whenever it started to watch. */
-function keysOf({ kvs }: Snapshot, prefixBytes: number): Map<string, Buffer> {
+export function keysOf({ kvs }: Snapshot, prefixBytes: number): Map<string, Buffer> {
   const sorted = kvs.toSorted((a, b) => a.key.compare(b.key));
   return new Map(sorted.map(({ key, value }) => [key.toString('utf8', prefixBytes), value]));
 }

@@ -7,7 +7,7 @@ import { createdAt, type Operation, TXN } from '../etcd.ts';
 import type { Context, Standing } from '../queue/context.ts';
 import { Scope } from '../queue/deadlocks.ts';
 import type { Place } from '../queue/place.ts';
-import type { Report } from '../telemetry/report.ts';
+import type { Reporter } from '../telemetry/report.ts';
 import { type HoldEvent, type Kind, STATES, type State, stateAfter } from './hold-states.ts';
 import { type Cause, Notice } from './notice.ts';
 
@@ -25,7 +25,7 @@ export class KeyHold implements Hold {
   /** The highest version of a key that this holder's own writes can have made. */
   protected version = 1;
   readonly #kind: Kind;
-  readonly #report: Report;
+  readonly #report: Reporter;
   readonly #stopping = new Notice();
   readonly #signal = new Notice();
   readonly #ended = new Notice();
@@ -36,7 +36,7 @@ export class KeyHold implements Hold {
   #expiresAt = Infinity;
   #onReleased: (() => void) | undefined;
 
-  constructor(context: Context, place: Place, kind: Kind, report: Report) {
+  constructor(context: Context, place: Place, kind: Kind, report: Reporter) {
     this.names = place.claim.names;
     this.name = this.names[0]!;
     this.shared = place.claim.shared;
@@ -50,6 +50,11 @@ export class KeyHold implements Hold {
     place.onChange = () => this.#check();
     place.watchAfter(WATCH_AFTER_MS);
     this.#check();
+  }
+
+  /** The key in the queue of `name`. */
+  get key(): string {
+    return this.place.keys[0]!.toString();
   }
 
   get signal(): AbortSignal {

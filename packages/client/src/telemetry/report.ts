@@ -7,6 +7,19 @@ import { Spans } from './tracing.ts';
 type Subject = Diagnostics['wait'];
 export type WaitFailure = 'busy' | 'timeout' | 'cancelled' | 'failed';
 
+export type Reporter = Pick<Report, keyof Report>;
+
+const ignore = (): void => undefined;
+
+/** For a hold that the program has not asked for. */
+export const UNREPORTED: Reporter = {
+  notGranted: ignore,
+  granted: ignore,
+  underHold: (work) => work(),
+  released: ignore,
+  lost: ignore,
+};
+
 /**
  * The events and spans of one wait, and of the hold that follows it. It takes no errors or values,
  * so it cannot record their text.
