@@ -3,6 +3,7 @@ import * as fc from 'fast-check';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { rounds } from '../../../test/support/rounds.ts';
 import * as api from '../src/wire/api.ts';
+import { CHECK_OFFER } from '../src/wire/check-offer.ts';
 import { JOIN } from '../src/wire/join.ts';
 import type { Rpc } from '../src/wire/rpc.ts';
 import { b, EtcdFixture } from './etcd-fixture.ts';
@@ -19,6 +20,7 @@ type AnyRpc = Rpc<unknown, unknown>;
 const rpcs = [
   ...Object.values(api).flatMap((service) => Object.values(service)),
   JOIN,
+  CHECK_OFFER,
 ] as unknown as AnyRpc[];
 
 /** Bytes that often are a message: fields 1 to 12 of every wire type, nested and cut short. */

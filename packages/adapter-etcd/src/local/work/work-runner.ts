@@ -5,6 +5,7 @@ import type { Failure } from '../../procedures/outcome.ts';
 import { ETCD } from '../../state/keyspace.ts';
 import type { WorkKeys } from '../../state/work-keys.ts';
 import { encodeChange, workKeysOf } from './keys.ts';
+import { WorkQuota } from './quota.ts';
 import { WorkClock } from './work-clock.ts';
 
 const TICK_MS = 1000;
@@ -21,6 +22,7 @@ export class WorkRunner {
   readonly #replica: Replica;
   readonly #clock: Clock;
   readonly #time: WorkClock;
+  readonly #quota = new WorkQuota();
   /** A snapshot replaces it. */
   #index: WorkKeys | undefined;
   #controller: Controller | undefined;
@@ -121,7 +123,13 @@ export class WorkRunner {
   };
 
   #submit(controller: Controller, folder: Folder, change: Change, now: Now): void {
+    const release = this.#quota.reserve(this.#replica.state, folder, change);
+    if (release === undefined) {
+      controller.settled(folder, true, now);
+      return;
+    }
     const settle = (isRefused: boolean): void => {
+      release();
       controller.settled(folder, isRefused, now);
       this.#soon();
     };
