@@ -1,6 +1,7 @@
 // An offer is the key by which a live instance says what it can run.
+import { utf8Bytes } from '@lockstep/model';
 import type { Keys, Stored, Write } from '../store.ts';
-import { plainLine } from '../time/cron.ts';
+import { plainLine } from '../time/cron-line.ts';
 import { EVERY_MS, type Schedule, scheduleOf } from '../time/schedule.ts';
 import { type Fields, isCount, parse } from './json.ts';
 import { type Folder, idAfter, type Kind, PART } from './keys.ts';
@@ -107,6 +108,10 @@ export function groupTermsOf(bytes: Uint8Array): GroupTerms {
     reports: reports === true,
   };
 }
+
+/** For a check without a cluster. Throws the RangeError with which the cluster would refuse. */
+export const scheduleOfOffer = (offer: object): Schedule =>
+  jobTermsOf(utf8Bytes(JSON.stringify(offer))).schedule;
 
 /** Why the controller would refuse this offer, if it would. */
 export function mistakeIn(kind: Kind, bytes: Uint8Array): string | undefined {

@@ -1,68 +1,12 @@
-// The due times of a cron line. The library only matches readings of a wall clock, as if in UTC.
-// Libraries disagree about summer time, so the zone is applied here.
-import { Cron } from 'croner';
+// The due times of a cron line in a zone. A *reading* is what a wall clock shows, as if in UTC.
+import { type CronLine, cronLineOf } from './cron-line.ts';
+import { zoneOf } from './zone.ts';
 
 const DAY_MS = 86_400_000;
-const MACROS: Readonly<Record<string, string>> = {
-  '@hourly': '0 * * * *',
-  '@daily': '0 0 * * *',
-  '@midnight': '0 0 * * *',
-  '@weekly': '0 0 * * 0',
-  '@monthly': '0 0 1 * *',
-  '@yearly': '0 0 1 1 *',
-  '@annually': '0 0 1 1 *',
-};
-
-function field(names = ''): string {
-  const value = `(\\d\\d?${names})`;
-  const item = `((\\*|${value}-${value})(/[1-9]\\d?)?|${value})`;
-  return `${item}(,${item})*`;
-}
-const MONTH = field('|jan|feb|mar|apr|may|jun|jul|aug|sep|oct|nov|dec');
-const WEEKDAY = field('|sun|mon|tue|wed|thu|fri|sat');
-const LINE = new RegExp(`^${field()} ${field()} ${field()} ${MONTH} ${WEEKDAY}$`);
-
-/** Lower case with single spaces, and without a macro. */
-export function plainLine(given: string): string {
-  const line = given.trim().toLowerCase().split(/\s+/).join(' ');
-  return MACROS[line] ?? line;
-}
-
-/** The first reading after `wall` that matches the line. */
-function matcherOf(line: string): (wall: number) => number {
-  const wrong = (why: string): RangeError => new RangeError(`cron ${JSON.stringify(line)} ${why}`);
-  if (!LINE.test(line)) {
-    throw wrong("must be minute, hour, day, month and weekday, as in '30 2 * * mon-fri'");
-  }
-  const [, , day, , weekday] = line.split(' ') as string[];
-  if (day !== '*' && weekday !== '*' && `${day}${weekday}`.includes('*')) {
-    throw wrong('has both a day and a weekday, so write them without *, as in 1-31/2');
-  }
-  let cron: Cron;
-  try {
-    cron = new Cron(line, { utcOffset: 0 });
-  } catch (error) {
-    throw wrong(`is out of range: ${(error as Error).message}`);
-  }
-  if (cron.nextRun(new Date(0)) === null) throw wrong('matches no date');
-  return (wall) => cron.nextRun(new Date(wall))!.getTime();
-}
-
-/** By how much the zone's clocks are ahead of UTC at a time. */
-function offsetsOf(timeZone: string): (time: number) => number {
-  // Abbreviations such as IST and CST each stand for several zones.
-  const isNamed = /^(UTC|\w+\/[\w/+-]+)$/.test(timeZone);
-  const offsetAt = (time: number): number =>
-    Temporal.Instant.fromEpochMilliseconds(time).toZonedDateTimeISO(timeZone).offsetNanoseconds /
-    1e6;
-  try {
-    offsetAt(0);
-    if (isNamed) return offsetAt;
-  } catch {}
-  throw new RangeError(
-    `timeZone must be like 'Europe/Berlin' or 'UTC', not ${JSON.stringify(timeZone)}`,
-  );
-}
+/** The readings of a zone differ from UTC, and from each other, by less than this. */
+const SHIFT_MS_MAX = 3 * DAY_MS;
+/** Any client can write a record, with times at which `Date` and `Temporal` fail. */
+const TIME_MAX = 8e15;
 
 export interface CronTimes {
   /** The first due time after a time. */
@@ -71,31 +15,65 @@ export interface CronTimes {
   readingAt(time: number): number;
 }
 
+/** The first second of a day, from `from` on, that matches. */
+function secondFrom({ hours, minutes, seconds }: CronLine, from: number): number | undefined {
+  for (const hour of hours) {
+    if (hour * 3600 + 3599 < from) continue;
+    for (const minute of minutes) {
+      const start = hour * 3600 + minute * 60;
+      const second = start + 59 < from ? undefined : seconds.find((one) => start + one >= from);
+      if (second !== undefined) return start + second;
+    }
+  }
+  return undefined;
+}
+
+/** The first midnight, from `midnight` on, of a day that matches. */
+function dayFrom({ months, days }: CronLine, midnight: number): number {
+  const date = new Date(midnight);
+  for (let year = date.getUTCFullYear(); ; year++) {
+    for (const month of months) {
+      const end = Date.UTC(year, month);
+      if (end <= midnight) continue;
+      const start = Date.UTC(year, month - 1);
+      const past = Math.max(0, (midnight - start) / DAY_MS);
+      const left = days((end - start) / DAY_MS, new Date(start).getUTCDay()) >>> past;
+      if (left !== 0) return start + (past + 31 - Math.clz32(left & -left)) * DAY_MS;
+    }
+  }
+}
+
+function readingAfter(line: CronLine, reading: number): number {
+  const midnight = Math.floor(reading / DAY_MS) * DAY_MS;
+  const second = secondFrom(line, Math.floor((reading - midnight) / 1000) + 1);
+  const day = dayFrom(line, second === undefined ? midnight + DAY_MS : midnight);
+  return day + 1000 * (day === midnight ? second! : secondFrom(line, 0)!);
+}
+
 /**
  * In Berlin, `30 2 * * *` is due at 03:30 on the night that skips 02:30, and at the first 02:30 on
- * the night that has two. `30 * * * *` is due at both. Throws a RangeError that names the mistake.
+ * the night that has two. `30 * * * *` is due at both. So each period between two changes of the
+ * clocks is searched with its own offset: winter's offset lasts an hour into summer, and its first
+ * hour counts only for an hourly line. Throws a RangeError that names the mistake.
  */
-export function cronTimes(line: string, timeZone: string): CronTimes {
-  const [matchAfter, offsetAt] = [matcherOf(line), offsetsOf(timeZone)];
-  const isHourly = line.split(' ')[1] === '*';
-  const offsetsNear = (time: number): number[] => [
-    offsetAt(time - DAY_MS),
-    offsetAt(time + DAY_MS),
-  ];
-  function timesOf(wall: number): number[] {
-    const guesses = offsetsNear(wall).map((offset) => wall - offset);
-    const real = guesses.filter((time) => time + offsetAt(time) === wall);
-    if (real.length === 0) return guesses.slice(0, 1);
-    return isHourly ? real : real.slice(0, 1);
-  }
+export function cronTimes(text: string, timeZone: string): CronTimes {
+  const [line, periodAt] = [cronLineOf(text), zoneOf(timeZone)];
+  const { isHourly } = line;
+  const isOnCalendar = (time: number): boolean => time > -DAY_MS && time < TIME_MAX;
   function next(after: number): number {
+    if (!isOnCalendar(after)) return after + DAY_MS;
     let best = Infinity;
-    let wall = matchAfter(after + Math.min(...offsetsNear(after)));
-    // Near a change of the clocks, a later reading can come at an earlier time.
-    for (; wall - Math.max(...offsetsNear(wall)) < best; wall = matchAfter(wall)) {
-      best = Math.min(best, ...timesOf(wall).filter((time) => time > after));
+    for (let at = after - DAY_MS; at < best;) {
+      const { start, end, offset, repeatedMs, skippedMs } = periodAt(at);
+      const from = Math.max(after, start + (isHourly ? 0 : repeatedMs) - 1);
+      const time = readingAfter(line, from + offset) - offset;
+      if (time < end + skippedMs) best = Math.min(best, time);
+      // The periods before a distant match have none.
+      at = end - from > SHIFT_MS_MAX ? Math.max(end, time - SHIFT_MS_MAX) : end;
     }
     return best;
   }
-  return { next, readingAt: (time) => (isHourly ? time : time + offsetAt(time)) };
+  const readingAt = (time: number): number =>
+    isHourly || !isOnCalendar(time) ? time : time + periodAt(time).offset;
+  return { next, readingAt };
 }
