@@ -328,6 +328,22 @@ describe("other programs' keys", () => {
     expect(runs).toEqual([{ hour: 1, attempt: 2, by: 'a' }]);
   });
 
+  it('makes a library of 0.11.0 queue again if its token is below that of the run', () => {
+    const instance = Object.assign(join('a'), { isFrozen: true, ending: undefined });
+    world.pass(HOUR);
+    world.put('report.job/run/1f-1', 'old:1', world.grant());
+    world.settle();
+    const queue = () => world.under('report.job/run/').map(({ key }) => key.split('/')[2]);
+    expect(queue()).toEqual(['1f-1', 'to-a']);
+    instance.isFrozen = false;
+    world.settle();
+    expect(queue()).toEqual(['to-a']);
+    world.put('report.job/run/1f-2', 'old:1', world.grant());
+    instance.end('succeeded');
+    world.settle();
+    expect(queue()).toEqual(['1f-2']);
+  });
+
   it('refuses a wrong offer, and a record that it does not understand', () => {
     expect(join('a', { evry: HOUR }).order().refused).toMatch(/one of every, .* not "evry"/);
     world.put('report.job/record', '{"after":"yesterday"}');

@@ -45,6 +45,15 @@ function orderWrites(
   ];
 }
 
+/**
+ * A library of 0.11.0 may queue after an order, but before that instance takes its lock. It would
+ * run next, with a lower token, and a fence would refuse it. Without its key, it queues again.
+ */
+function overtakenIn(queue: readonly Stored[], order: Stored, report: Stored): Stored[] {
+  const token = Math.min(jobReportOf(report.value).token, report.modRevision);
+  return queue.filter(({ createRevision: at }) => at > order.createRevision && at < token);
+}
+
 export function stepJob(
   keys: Keys,
   folder: Folder,
@@ -79,6 +88,7 @@ export function stepJob(
   }
 
   const instance = before.run?.instance;
+  const ordered = instance ? keys.get(folder + PART.jobOrders + instance) : undefined;
   const draft: Draft = {
     folder,
     keys,
@@ -89,7 +99,7 @@ export function stepJob(
     record: before,
     control: asked ?? NO_CONTROL,
     report: report && jobReportOf(report.value),
-    order: instance && keys.get(folder + PART.jobOrders + instance) ? 'kept' : undefined,
+    order: ordered && 'kept',
     wake: {},
   };
   const isRestored = stored !== undefined && stored.modRevision <= keys.restoredRevision;
@@ -114,6 +124,14 @@ export function stepJob(
   const { record, order, ended, wake, lock } = draft;
   const { run } = record;
   const writes = orderWrites(keys, folder, orders, invalid, order && run?.instance);
+  if (hasRival && ordered && report) {
+    const rivals = queue.filter((one) => !orders.includes(one));
+    writes.push(
+      ...overtakenIn(rivals, ordered, report).map(({ key }) => ({ key, text: undefined })),
+    );
+    // Once the order has gone, the first of them may hold.
+    expected.push([ordered.key, ordered.modRevision]);
+  }
   // Even an unchanged record is written after a restore, so that only one gap is skipped.
   if (record !== before || stored === undefined) {
     writes.push(...update(recordKey, isRestored ? undefined : stored, jobRecordFields(record)));
