@@ -87,23 +87,33 @@ describe('the docs', () => {
     expect(run.output).toMatch(/^Holding token \d+\n$/);
   });
 
-  it('run a job once for each time', async () => {
-    const runs = [node('report.mjs'), node('report.mjs')];
+  it('run a job once for each time, and not early at an instance whose clock is ahead', async () => {
+    const ahead = 'data:text/javascript,const { now } = Date; Date.now = () => now() + 3_000_000';
+    const runs = [node('report.mjs'), node('--import', ahead, 'report.mjs')];
     const times = () => runs.flatMap(({ output }) => output.match(/for \S+/g) ?? []);
-    await until(() => times().length >= 2, 120_000);
-    for (const { child } of runs) child.kill('SIGTERM');
-    await Promise.all(runs.map(({ exit }) => exit));
+    await runs[1]!.prints(/wrote/);
+    runs[1]!.child.kill('SIGTERM');
+    await runs[1]!.exit;
+    const { length } = times();
+    await until(() => times().length > length, 120_000);
+    runs[0]!.child.kill('SIGTERM');
+    await runs[0]!.exit;
     expect(times()).toEqual([...new Set(times())]);
+    for (const time of times()) expect(Date.parse(time.slice(4))).toBeLessThan(Date.now());
   });
 
   it('share partitions, and list who has them', async () => {
     const [roster, ann] = [node('roster.mjs'), node('consumer.mjs', 'ann')];
     await ann.prints(/(took.*\n){8}/);
     const bob = node('consumer.mjs', 'bob');
-    await Promise.all([roster.prints(/ann: 0,1,2,3; bob: 4,5,6,7/), bob.prints(/(took.*\n){4}/)]);
+    const even = /ann: (\d,){3}\d; bob: (\d,){3}\d/;
+    await Promise.all([roster.prints(even), bob.prints(/(took.*\n){4}/)]);
+    await ann.prints(/(gave up.*\n){4}/);
+    const moved = bob.output.match(/(?<=took )\d/g)!.sort();
+    expect(ann.output.match(/(?<=gave up )\d/g)!.sort()).toEqual(moved);
     ann.child.kill('SIGTERM');
     expect(await ann.exit, ann.output).toBe(0);
-    expect(ann.output).toMatch(/^(took.*\n){8}(gave up [4-7]\n){4}(gave up [0-3]\n){4}$/);
+    expect(ann.output).toMatch(/^(took.*\n){8}(gave up \d\n){8}$/);
     await bob.prints(/^(took.*\n){8}$/);
   });
 
