@@ -10,14 +10,13 @@ import { join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
 import { Wire } from '../../packages/client/test/harness.ts';
 import { connect, postgresql } from '../../packages/fencing/examples/postgresql.ts';
-import { Cluster } from '../support/cluster.ts';
+import { FaultyCluster } from '../support/faulty-cluster.ts';
 import { freePort } from '../support/ports.ts';
 import { spawnTied } from '../support/processes.ts';
 import { rounds } from '../support/rounds.ts';
 import { ROOT } from '../support/tarballs.ts';
 import { pass, until } from '../support/until.ts';
 import { fenceSql } from '../system/fence/apply.ts';
-import { PeerNetwork } from './peer-network.ts';
 
 const [WORKERS, TRANSFERS, FAULTS] = [rounds(3, 8), rounds(120, 10_000), rounds(5, 10)];
 /** The client's default. On a very busy machine, a few seconds are too short for one transfer. */
@@ -79,11 +78,9 @@ it.runIf(existsSync('/usr/lib/postgresql') || process.env.CI)(
     onTestFinished(() => db.end().then(database.stop));
     await db.query(readFileSync(join(BANK, 'schema.sql'), 'utf8'));
     await db.query(await fenceSql('postgresql', '--table=accounts', '--resource=account:{id}'));
-    const network = new PeerNetwork();
-    const cluster = await Cluster.start(3, [], {
-      peerProxy: async (_, port) => network.proxy(port, await freePort()),
-    });
-    onTestFinished(() => cluster.stop().then(() => network.close()));
+    const faulty = await FaultyCluster.start();
+    const { cluster } = faulty;
+    onTestFinished(() => faulty.stop());
     const workers: Worker[] = [];
     for (let n = 0; n < WORKERS; n++) {
       const ports = [0, 1, 2].map((i) => cluster.members[(n + i) % 3]!.ports.etcd);
@@ -109,10 +106,9 @@ it.runIf(existsSync('/usr/lib/postgresql') || process.env.CI)(
         child!.kill('SIGCONT');
       },
       async function cutLeader() {
-        const id = cluster.members.indexOf(await cluster.leader()) + 1;
-        for (const other of [1, 2, 3]) if (other !== id) network.silence(id, other);
+        await faulty.inject('delay', await cluster.leader());
         await pass(5000);
-        network.heal();
+        await faulty.heal();
       },
       async function stopWorker(worker) {
         expect(worker.child!.kill('SIGTERM')).toBe(true);

@@ -6,8 +6,7 @@ import { Cluster, type Member } from '../support/cluster.ts';
 import { reportFigure } from '../support/figures.ts';
 import { rounds } from '../support/rounds.ts';
 import { pass, until } from '../support/until.ts';
-import { body, Op, ZooKeeper } from '../support/zookeeper.ts';
-import { type GapClient, longestGapMs, startGapClients } from './commit-gap.ts';
+import { type Journal, longestGapMs, startWriters } from './load.ts';
 
 const RUNS = rounds(1, 20);
 const NOISE_WATCHED_MS = rounds(0, 1000);
@@ -18,9 +17,6 @@ describe('clients of the other members while the leader goes', () => {
   let cluster: Cluster;
   beforeAll(async () => {
     cluster = await Cluster.start();
-    const setUp = await ZooKeeper.open(cluster.members[0]?.ports.zookeeper ?? 0);
-    await setUp.call(Op.create, body.create('/load', ''));
-    setUp.close();
   });
   afterAll(() => cluster?.stop());
 
@@ -33,9 +29,8 @@ describe('clients of the other members while the leader goes', () => {
       }
       console.log(`leader drained → longest gap of a client: ${told(runs, 'gapMs')}`);
       console.log(`in the second before: ${told(runs, 'noiseMs')}`);
-      expect(runs.flatMap(({ clients }) => clients.flatMap(({ failures }) => failures))).toEqual(
-        [],
-      );
+      const writes = runs.flatMap(({ clients }) => clients.flatMap(({ history }) => history));
+      expect(writes.filter(({ outcome }) => outcome !== 'ok')).toEqual([]);
       reportFigure('leader stopped: longest gap in commits, ms', worstGapMs(runs));
     },
     360_000 + RUNS * 20_000,
@@ -66,7 +61,7 @@ interface Departure {
   readonly gapMs: number;
   /** The same in the time watched before, while nothing was done to anybody. */
   readonly noiseMs: number;
-  readonly clients: readonly GapClient[];
+  readonly clients: readonly Journal[];
 }
 
 /** Ends the leader under load on the protocols of the others, and starts it again afterwards. */
@@ -78,7 +73,9 @@ async function leaderGoes(
 ): Promise<Departure> {
   const leader: Member = await cluster.leader();
   const others = cluster.members.filter((member) => member !== leader);
-  const clients = startGapClients(others, prefix);
+  // The rest leaves the cores to the members: gaps are measured, not throughput.
+  const writers = await startWriters(others, `${prefix}-`, 2);
+  const clients = writers.map(({ journal }) => journal);
   await until(() => clients.every(({ acknowledgedMs }) => acknowledgedMs.length >= 20), 60_000);
   await pass(watchedBeforeMs);
   const fromMs = performance.now();
@@ -89,10 +86,10 @@ async function leaderGoes(
   await until(
     () => unserved().length === 0,
     60_000,
-    () => `${unserved()[0]?.name} is not served again`,
+    () => `${unserved()[0]?.history[0]?.client} is not served again`,
   );
   const toMs = performance.now();
-  await Promise.all(clients.map((client) => client.stop()));
+  await Promise.all(writers.map((writer) => writer.stop()));
   const gapMs = Math.max(...clients.map((client) => longestGapMs(client, fromMs, toMs)));
   const noise = clients.map((client) => longestGapMs(client, fromMs - watchedBeforeMs, fromMs));
   leader.start();

@@ -19,7 +19,7 @@ export async function readEverything(stage: Stage): Promise<number> {
   const { cluster, acknowledged, recorder } = stage;
   let missing = 0;
   for (const member of cluster.members) {
-    for (const [protocol, look] of Object.entries(PROTOCOLS) as [Operation['door'], LookAt][]) {
+    for (const [protocol, look] of Object.entries(PROTOCOLS) as [Door, LookAt][]) {
       const keys = acknowledged.filter((each) => each.door === protocol).map(({ key }) => key);
       const call = monotonicNs();
       const { found, revision } = await look(member, keys);
@@ -45,9 +45,10 @@ export async function readEverything(stage: Stage): Promise<number> {
 }
 
 const UNIQUE = { etcd: 'chaos/u/', zookeeper: '/chaos/u/', redis: 'chaos:u:' };
+type Door = keyof typeof UNIQUE;
 type LookAt = (member: Member, keys: readonly string[]) => Promise<Look>;
 
-const PROTOCOLS: Record<Operation['door'], LookAt> = {
+const PROTOCOLS: Record<Door, LookAt> = {
   etcd: async (member) => {
     const etcd = new Etcd(member.ports.etcd);
     const { header, kvs } = await etcd.prefix(UNIQUE.etcd);

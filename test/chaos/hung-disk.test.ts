@@ -1,29 +1,21 @@
 // @module-tag release
 
-import { mkdtempSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
-import { Cluster } from '../support/cluster.ts';
+import { FaultyCluster } from '../support/faulty-cluster.ts';
 import { Redis } from '../support/redis.ts';
 import { until } from '../support/until.ts';
 import { SlowDisks } from './disks.ts';
 
 it.skipIf(SlowDisks.missing())('a leader whose fast disk hangs loses its role', async () => {
-  const directory = mkdtempSync(join(tmpdir(), 'lockstep-hung-'));
-  const disks = SlowDisks.build(directory);
-  const cluster = await Cluster.start(3, [], { env: (name) => disks.env(name) });
-  onTestFinished(async () => {
-    await Promise.all(cluster.members.map((member) => member.stop('SIGKILL')));
-    await cluster.stop();
-    rmSync(directory, { recursive: true, force: true });
-  });
+  const faulty = await FaultyCluster.start({ disks: 'slow' });
+  const { cluster } = faulty;
+  onTestFinished(() => faulty.stop());
   const leader = await cluster.leader();
   const others = cluster.members.filter((member) => member !== leader);
   const client = await Redis.open(leader.ports.redis);
   // After these, a leader writes on its main thread unless the machine's own disk is slow.
   for (let i = 1; i <= 300; i++) await client.call('SET', 'count', i);
-  disks.set(leader.name, 600_000);
+  await faulty.slowSyncs(cluster.members.indexOf(leader), 600_000);
   client.call('SET', 'other', 1).catch(() => {});
 
   await until(async () => {

@@ -80,7 +80,7 @@ describe.runIf(isLong)('a cut-over from', () => {
     });
     await fleet.progress();
     await fleet.stop();
-    expect([fleet.row, fleet.failures]).toEqual([fleet.updates, []]);
+    expect([...fleet.holds.violations(), ...fleet.failures]).toEqual([]);
 
     const after = await replies();
     const broken = COMMANDS.filter(

@@ -125,7 +125,7 @@ describe.runIf(testsWith('redis-server'))('import redis', () => {
     });
     await fleet.progress();
     await fleet.stop();
-    expect([fleet.row, fleet.failures]).toEqual([fleet.updates, []]);
+    expect([...fleet.holds.violations(), ...fleet.failures]).toEqual([]);
     expect(await old.takesWrites()).toBe(false);
     await pair[0]?.ask('release report');
     if (redisson) expect(await woken).toBe('yes');
@@ -206,7 +206,7 @@ describe.runIf(testsWith('redis-server'))('import redis', () => {
           victim === 'leader paused' || (step !== 'undo' && !/leader|all/.test(victim!));
         expect(await phase()).toBe(switches ? 'switched' : 'forwarding');
         expect(await old.takesWrites()).toBe(!switches);
-        expect(fleet.row).toBe(fleet.updates);
+        expect(fleet.holds.violations()).toEqual([]);
         expect(new Set(await cluster.stateHashes()).size).toBe(1);
       },
       300_000,
@@ -224,7 +224,7 @@ describe.runIf(testsWith('redis-server'))('import redis', () => {
         expect(await move(...flags.slice(0, 3)).ended).toEqual(says(0, /warning: .*writable/));
       });
       await fleet.progress();
-      expect(fleet.row).toBe(fleet.updates);
+      expect(fleet.holds.violations()).toEqual([]);
     }, 300_000);
   });
 });

@@ -2,25 +2,21 @@
 // @module-tag long
 
 // A pipeline loses only its end, also after its library has reconnected and retried.
-//
-// A producer opens with `PORT`. `produce QUEUE JOBS BYTES` sends `SET QUEUE:N payload` and
-// `RPUSH QUEUE N` for each job, without waiting. It answers `no` if any command has failed.
 import { expect, it, onTestFinished } from 'vitest';
 import { Cluster } from '../support/cluster.ts';
 import { freePorts } from '../support/ports.ts';
 import { Redis } from '../support/redis.ts';
 import { isLong } from '../support/rounds.ts';
 import { pass } from '../support/until.ts';
-import { Drivers } from './drivers/driver.ts';
-import { IN_GO, IN_NODE, inJava, inPython, jars } from './drivers/runners.ts';
+import { Clients, type Worker } from './drivers/libraries.ts';
 
-const LIBRARIES = [
-  ['ioredis', IN_NODE, 'producer ioredis'],
-  ['node-redis', IN_NODE, 'producer node-redis'],
-  ['go-redis', IN_GO, 'producer go-redis'],
-  ['redis-py', inPython('redis-py'), 'producer redis-py'],
-  ['Lettuce', inJava(['LettuceProducer'], [jars('java-locks')]), 'LettuceProducer'],
-] as const;
+const WORKERS: Worker[] = [
+  { library: 'ioredis', recipe: 'SET-NX' },
+  { library: 'node-redis', recipe: 'SET-NX' },
+  { library: 'go-redis', recipe: 'go-redis' },
+  { library: 'redis-py', recipe: 'Lock' },
+  { library: 'Lettuce', recipe: 'SET-NX' },
+];
 
 /** Jobs, and the bytes of each payload. */
 const SHAPES = ['1 10', '3 1200000', '3 100000', '2000 100'];
@@ -42,22 +38,22 @@ it.runIf(isLong).each([
       ended.abort();
       return cluster.stop();
     });
-    const drivers = new Drivers(ended.signal);
+    const clients = new Clients(ended.signal, WORKERS);
     const member = await cluster.follower();
     const others = cluster.members.filter((other) => other !== member);
     const producers = await Promise.all(
-      LIBRARIES.flatMap(([name, { command }, recipe]) =>
+      WORKERS.flatMap((worker) =>
         SHAPES.map(async (shape) => {
-          const caller = await drivers.shared(command).open(`${recipe} ${member.ports.redis}`);
+          const caller = await clients.open(worker, `127.0.0.1:${member.ports.redis}`, '-');
           expect(await caller.ask(`produce warm-up 1 1`)).toBe(true);
-          return { queue: `${name}-${shape.replace(' ', 'x')}`, shape, caller };
+          return { queue: `${worker.library}-${shape.replace(' ', 'x')}`, shape, caller };
         }),
       ),
     );
 
     for (const other of others) other.signal('SIGSTOP');
     const calls = producers.map(({ queue, shape, caller }) =>
-      caller.ask(`produce ${queue} ${shape}`),
+      caller.ask(`produce ${queue} ${shape}`).catch(() => false),
     );
     await pass(OUTAGE_MS);
     for (const other of others) other.signal('SIGCONT');

@@ -2,10 +2,10 @@
 // a second lock that is never released, so that a hold spans every fault. Beside them, a writer
 // runs in each protocol.
 import { Redis } from 'ioredis';
+import { Holds, monotonicNs } from '../../tools/checker/src/index.ts';
 import { pass, until } from '../support/until.ts';
-import { type Hold, violations, type Write } from './history.ts';
 import { CONNECT, type Protocol, type Target } from './protocols.ts';
-import { Writer } from './writer.ts';
+import { type Write, Writer } from './writer.ts';
 
 const [TURNS, KEPT, WRITES] = ['shop:turns', 'shop:kept', 'shop:writes'];
 const TURN_TTL_MS = 15_000;
@@ -14,7 +14,7 @@ const ANSWER_MS_MAX = 3000;
 const RUN_MS_MAX = 5_400_000;
 
 export class Contenders {
-  readonly holds: Hold[] = [];
+  readonly #holds = new Holds();
   readonly writers: Writer[];
   /** The writes that a restore was allowed to lose. */
   readonly excused = new Set<Write>();
@@ -64,7 +64,11 @@ export class Contenders {
 
   async violations(): Promise<string[]> {
     const writes = this.writes.filter((write) => !this.excused.has(write));
-    return violations([...this.holds], writes, await this.stored());
+    const stored = await this.stored();
+    const lost = writes
+      .filter(({ value }) => !stored.has(value))
+      .map(({ value }) => `lost ${value}`);
+    return [...lost, ...this.#holds.violations()];
   }
 
   async stored(): Promise<Set<string>> {
@@ -111,7 +115,7 @@ export class Contenders {
     for (let turn = 0; performance.now() < this.#endMs; turn++) {
       const owner = `${client}${turn}`;
       const acquire = async (lock: string, ttlMs: number, ...more: string[]) => {
-        const untilMs = performance.now() + ttlMs;
+        const untilNs = monotonicNs() + ttlMs * 1e6;
         const token = await this.#call(
           client,
           'LOCK',
@@ -122,17 +126,16 @@ export class Contenders {
           ttlMs,
           ...more,
         );
-        if (typeof token !== 'number' || performance.now() > untilMs) return undefined;
-        this.holds.push({ lock, token, fromMs: performance.now(), untilMs });
-        return this.holds.at(-1);
+        if (typeof token !== 'number' || monotonicNs() > untilNs) return undefined;
+        return this.#holds.begin({ client: owner, door: 'redis', key: lock, token }, untilNs);
       };
       await acquire(KEPT, RUN_MS_MAX);
-      const hold = await acquire(TURNS, TURN_TTL_MS, 'BLOCK', '1000');
-      if (hold !== undefined) {
+      const endHold = await acquire(TURNS, TURN_TTL_MS, 'BLOCK', '1000');
+      if (endHold !== undefined) {
         if ((await this.#call(client, 'SADD', WRITES, owner)) === undefined) return;
         this.#turns.push({ value: owner, atMs: performance.now() });
         await pass(HOLD_MS);
-        hold.untilMs = Math.min(hold.untilMs, performance.now());
+        endHold();
       }
       await this.#call(client, 'LOCK', 'RELEASE', TURNS, owner);
     }

@@ -1,8 +1,8 @@
 // What the scenarios share: a namespace, its clients, and steps that are checked under their load.
 import { afterAll, afterEach, beforeAll, expect, it } from 'vitest';
 import { Contenders } from './contenders.ts';
-import { longestPauseMs } from './history.ts';
 import { addVolumes, create, eventually, follow, get, sh } from './shell.ts';
+import { longestPauseMs } from './writer.ts';
 
 export const PODS = 'pods -l app.kubernetes.io/name=lockstep';
 const ROUTINE_PAUSE_MS_MAX = 2000;

@@ -1,7 +1,17 @@
 // A client that writes steadily in one protocol, so that its gaps show the cluster's pauses.
 import { pass } from '../support/until.ts';
-import type { Write } from './history.ts';
 import { CONNECT, type Connection, type Protocol, type Target } from './protocols.ts';
+
+/** An acknowledged write. */
+export interface Write {
+  readonly value: string;
+  readonly atMs: number;
+}
+
+export function longestPauseMs(writes: readonly Write[], sinceMs: number): number {
+  const times = [sinceMs, ...writes.map(({ atMs }) => atMs).filter((atMs) => atMs > sinceMs)];
+  return Math.max(...times.slice(1).map((atMs, i) => atMs - times[i]!));
+}
 
 const INTERVAL_MS = 400;
 const RECONNECT_MS = 50;

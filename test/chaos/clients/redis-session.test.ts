@@ -3,10 +3,8 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
 import { checkHistory, Recorder, readHistory, tell } from '../../../tools/checker/src/index.ts';
-import { Cluster } from '../../support/cluster.ts';
-import { freePort } from '../../support/ports.ts';
+import { FaultyCluster } from '../../support/faulty-cluster.ts';
 import { until } from '../../support/until.ts';
-import { PeerNetwork } from '../peer-network.ts';
 import { Stage } from '../stage.ts';
 import { RedisActor } from './redis-session.ts';
 
@@ -39,13 +37,10 @@ class Scripted extends RedisActor {
 
 it('records an applied write as unknown if its member stops before it learns that', async () => {
   const directory = mkdtempSync(join(tmpdir(), 'lockstep-chaos-'));
-  const network = new PeerNetwork();
-  const cluster = await Cluster.start(3, [], {
-    peerProxy: async (_, port) => network.proxy(port, await freePort()),
-  });
+  const faulty = await FaultyCluster.start();
+  const { cluster, network } = faulty;
   onTestFinished(async () => {
-    await cluster.stop();
-    await network.close();
+    await faulty.stop();
     rmSync(directory, { recursive: true });
   });
   const recorder = new Recorder(join(directory, 'history.ndjson'), 'test');

@@ -1,5 +1,5 @@
 // Unchanged lock libraries that contend for the bridged name `job`. Each worker takes the lock,
-// reads its token, reads and writes the resource, and releases. After an error it starts over.
+// reads its token, reads and writes the resource, and releases. After an error it tries again.
 import type { ChildProcess } from 'node:child_process';
 import { once } from 'node:events';
 import { createInterface } from 'node:readline';
@@ -7,41 +7,28 @@ import { monotonicNs } from '../../../tools/checker/src/index.ts';
 import type { Cluster } from '../../support/cluster.ts';
 import { spawnTied } from '../../support/processes.ts';
 import { pass, until } from '../../support/until.ts';
-import { type Caller, Drivers } from '../drivers/driver.ts';
-import { IN_GO_LONG, IN_NODE, inJava, inPython, jars, type Runner } from '../drivers/runners.ts';
+import { Clients, nameOf, protocolOf, type Worker } from '../drivers/libraries.ts';
 import type { Pause } from './judge.ts';
 import { addressesOf } from './programs.ts';
 import { Resource, type Turn } from './resource.ts';
 
-/** One process, with a thread for each of its clients. */
-export interface Program extends Runner {
-  /** The driver's file that has the clients' recipes. */
-  readonly source: string;
-  readonly clients: readonly string[];
-}
-
-const named = (runner: Runner, ...clients: string[]): Program => ({
-  ...runner,
-  source: 'fleet',
-  clients,
-});
-const jvm = (source: string, folder: string, ...clients: string[]): Program => ({
-  ...named(inJava([source], [jars(folder)]), ...clients),
-  source,
-});
-
-export const PYTHON_PROGRAMS: readonly Program[] = [
-  named(inPython('kazoo'), 'kazoo'),
-  named(inPython('redis-py'), 'redis-py'),
+export const PYTHON_WORKERS: readonly Worker[] = [
+  { library: 'kazoo', recipe: 'Lock' },
+  { library: 'redis-py', recipe: 'Lock' },
 ];
 
-export const ALL_PROGRAMS: readonly Program[] = [
-  ...PYTHON_PROGRAMS,
-  named(IN_GO_LONG, 'clientv3-Mutex', 'clientv3-Election', 'go-zookeeper'),
-  named(IN_NODE, 'redlock', 'LOCK-ACQUIRE', 'lockstep-client'),
-  jvm('CuratorWorker', 'zookeeper-java/lib', 'Curator-mutex', 'Curator-LeaderLatch'),
-  jvm('RedissonWorker', 'redisson', 'Redisson'),
-  jvm('JetcdWorker', 'jetcd', 'Lock-service'),
+export const BRIDGED_WORKERS: readonly Worker[] = [
+  ...PYTHON_WORKERS,
+  { library: 'clientv3', recipe: 'Mutex' },
+  { library: 'clientv3', recipe: 'Election' },
+  { library: 'go-zookeeper', recipe: 'Lock' },
+  { library: 'redlock', recipe: 'redlock-5' },
+  { library: 'ioredis', recipe: 'LOCK' },
+  { library: 'lockstep-client', recipe: 'lock' },
+  { library: 'Curator', recipe: 'InterProcessMutex' },
+  { library: 'Curator', recipe: 'latch-turns' },
+  { library: 'Redisson', recipe: 'Lock' },
+  { library: 'jetcd', recipe: 'Lock' },
 ];
 
 export interface FleetOptions {
@@ -50,7 +37,7 @@ export interface FleetOptions {
   readonly holdMs: number;
 }
 
-/** The programs, and `etcdctl lock`, which is one process for each turn. */
+/** The workers, and `etcdctl lock`, which is one process for each turn. */
 export class Fleet {
   readonly clients = ['etcdctl'];
   readonly pauses: Pause[] = [];
@@ -70,21 +57,12 @@ export class Fleet {
     this.#options = options;
   }
 
-  async start(programs: readonly Program[]): Promise<void> {
+  async start(
+    workers: readonly Worker[],
+    clients = new Clients(this.#end.signal, workers, { LEASE_MS: this.#options.leaseMs }),
+  ): Promise<void> {
     await bridge(this.#cluster);
-    const drivers = new Drivers(this.#end.signal, {
-      ...addressesOf(this.#cluster),
-      RESOURCE: await this.resource.listen(),
-      LEASE_MS: String(this.#options.leaseMs),
-    });
-    for (const { clients, command, source } of programs) {
-      const driver = drivers.start(command);
-      for (const client of clients) {
-        this.clients.push(client);
-        this.#processes.set(client, driver.process);
-        void this.#contend(driver.attach(), source, client);
-      }
-    }
+    await Promise.all(workers.map((worker, i) => this.#add(worker, clients, i)));
     this.#etcdctl = this.#runEtcdctl();
   }
 
@@ -104,14 +82,44 @@ export class Fleet {
     this.#end.abort();
     this.#processes.get('etcdctl')?.kill('SIGKILL');
     await this.#etcdctl;
-    this.resource.close();
   }
 
-  /** A worker's `open` takes turns until its first error. */
-  async #contend({ ask }: Caller, source: string, client: string): Promise<void> {
-    for (const { signal } = this.#end; !signal.aborted; await pass(500)) {
-      await ask(`open ${source} ${client}`).catch(({ message }) => this.#note(client, message));
-    }
+  /** A Redis client knows one member, and the others know all. */
+  async #add(worker: Worker, clients: Clients, number: number): Promise<void> {
+    const [client, protocol] = [
+      nameOf(worker),
+      protocolOf(worker) as 'etcd' | 'zookeeper' | 'redis',
+    ];
+    const all = this.#cluster.members.map(({ ports }) => `127.0.0.1:${ports[protocol]}`);
+    const addresses = protocol === 'redis' ? all[number % all.length]! : all.join();
+    const key = worker.recipe === 'latch-turns' ? 'job-latch' : 'job';
+    let token: number | undefined;
+    const { ask } = await clients.open(worker, addresses, key, (event, text) => {
+      if (event === 'token') token = Number(text);
+    });
+    this.clients.push(client);
+    this.#processes.set(client, clients.driverOf(worker).process);
+
+    /** Undefined after an error. */
+    const attempt = (request: string): Promise<boolean | undefined> =>
+      ask(request).catch(({ message }) => {
+        this.#note(client, message);
+        return pass(500).then(() => undefined);
+      });
+    const { signal } = this.#end;
+    const takeTurn = async (): Promise<void> => {
+      if (!(await attempt(`acquire ${key} ${this.#options.leaseMs} exclusive`))) return pass(100);
+      token = undefined;
+      await attempt(`token ${key}`);
+      if (token !== undefined && !signal.aborted) {
+        await this.resource.read(client, token);
+        await this.resource.write(client);
+      }
+      while (!signal.aborted && (await attempt(`release ${key}`)) === undefined);
+    };
+    void (async () => {
+      while (!signal.aborted) await takeTurn();
+    })();
   }
 
   #note(client: string, error: string): void {

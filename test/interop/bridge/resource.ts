@@ -1,6 +1,3 @@
-import { once } from 'node:events';
-import { createServer } from 'node:http';
-import type { AddressInfo } from 'node:net';
 import {
   FencedResource,
   MemoryFenceStore,
@@ -22,10 +19,7 @@ export interface Turn {
   isAccepted?: boolean;
 }
 
-/**
- * A counter behind a fencing guard. A holder calls `/read` and then `/write`, which stores what it
- * read plus one. Both take `?client=NAME&token=N`.
- */
+/** A counter behind a fencing guard. A holder reads, and then writes what it has read plus one. */
 export class Resource {
   readonly turns: Turn[] = [];
   counter = 0;
@@ -33,26 +27,10 @@ export class Resource {
   readonly #latest = new Map<string, Turn>();
   readonly #startedAt = monotonicNs();
   readonly #work: (turn: Turn) => Promise<void>;
-  readonly #server = createServer(async (request, response) => {
-    const { pathname, searchParams } = new URL(request.url!, 'http://resource');
-    const client = searchParams.get('client')!;
-    if (pathname === '/read') await this.read(client, Number(searchParams.get('token')));
-    else await this.write(client);
-    response.writeHead(200, { connection: 'close' }).end();
-  });
 
   /** `work` runs between a holder's read and its write. */
   constructor(work: (turn: Turn) => Promise<void>) {
     this.#work = work;
-  }
-
-  async listen(): Promise<string> {
-    await once(this.#server.listen(0, '127.0.0.1'), 'listening');
-    return `127.0.0.1:${(this.#server.address() as AddressInfo).port}`;
-  }
-
-  close(): void {
-    this.#server.close().closeAllConnections();
   }
 
   async read(client: string, token: number): Promise<void> {

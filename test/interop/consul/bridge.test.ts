@@ -6,7 +6,7 @@
 import { createInterface } from 'node:readline';
 import { expect, it, onTestFinished } from 'vitest';
 import { isLong } from '../../support/rounds.ts';
-import { Fleet, PYTHON_PROGRAMS } from '../bridge/fleet.ts';
+import { Fleet, PYTHON_WORKERS } from '../bridge/fleet.ts';
 import { violationsOf } from '../bridge/judge.ts';
 import type { Resource } from '../bridge/resource.ts';
 import { Command } from './command.ts';
@@ -33,7 +33,7 @@ it.runIf(isLong && testsWithFile(CONSUL))(
     const ours = await ConsulCluster.start(3);
     const fleet = new Fleet(ours.cluster, { leaseMs: 30_000, holdMs: 50 });
     onTestFinished(() => fleet.stop().then(() => ours.stop()));
-    await fleet.start(PYTHON_PROGRAMS);
+    await fleet.start(PYTHON_WORKERS);
     fleet.clients.push(...CONTENDERS);
     const address = await ours.followerAddress();
     let isOver = false;

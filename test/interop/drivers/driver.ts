@@ -4,7 +4,7 @@
 //   ID CALL ARGUMENTS               calls the contender
 //
 // It answers each with `ID ok`, `ID no` or `ID error TEXT`, and may write `ID saw EVENT TEXT` at any
-// time. Contenders run concurrently. Each check has its own FILE, with its own timeouts and retries.
+// time. Contenders run concurrently. libraries.ts has the calls of the clients under faults.
 import type { ChildProcess } from 'node:child_process';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -48,6 +48,10 @@ export class Driver {
       this.#lastWords = `error the driver has ended: ${errors}`;
       for (const resolve of this.#waiting) resolve?.(this.#lastWords);
     });
+  }
+
+  get hasEnded(): boolean {
+    return this.#lastWords !== undefined;
   }
 
   /** Gives a new contender its ID. Its first request is `open`. */

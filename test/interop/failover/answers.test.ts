@@ -3,10 +3,14 @@
 
 // Lockstep's Sentinel and Cluster ports beside a real Sentinel set and a real Redis Cluster.
 import { expect, it } from 'vitest';
+import { FAULTS } from '../../chaos/faults.ts';
+import { NODES, type Nodes } from '../../chaos/nodes.ts';
+import { OriginalNodes } from '../../chaos/original-nodes.ts';
+import { sentinelsAndCluster } from '../../chaos/originals.ts';
+import { FaultyCluster } from '../../support/faulty-cluster.ts';
 import { isLong } from '../../support/rounds.ts';
+import { setOption } from '../../support/set-option.ts';
 import { type Answers, answersOf, CONTENTS, FORMATS, listen } from './answers.ts';
-import { type Deployment, deployLockstep, deployRedis } from './deployments.ts';
-import { STATES } from './states.ts';
 
 /** All other answers must be equal. docs/compatibility/redis.md gives the reasons. */
 type Differences = Record<
@@ -58,6 +62,22 @@ const CASES: readonly (readonly [state: string, node: number, expected: Differen
   ['starting', 2, WITHOUT_MAJORITY],
 ];
 
+const STATES: Record<string, readonly [fault: 'kill' | 'reset', victims: readonly number[]]> = {
+  healthy: ['kill', []],
+  'master-dead': ['kill', [0]],
+  'master-cut-off': ['reset', [0]],
+  'no-majority': ['kill', [0, 1]],
+  // Then the last node starts again.
+  starting: ['kill', NODES],
+};
+
+async function fromMaster(nodes: Nodes) {
+  const master = await nodes.leader();
+  const order = NODES.map((offset) => (master + offset) % 3);
+  const of = (port: 'sentinel' | 'cluster') => order.map((node) => nodes.ports[port]![node]!);
+  return { nodes, order, ports: { sentinel: of('sentinel'), cluster: of('cluster') } };
+}
+
 function differences([redis = {}, lockstep = {}]: Answers[]): Differences {
   const unequal = Object.keys(redis).filter((key) => redis[key] !== lockstep[key]);
   return Object.fromEntries(unequal.map((key) => [key, [redis[key], lockstep[key]]]));
@@ -67,18 +87,22 @@ it.runIf(isLong).for(CASES)(
   '%s: node %i answers as Redis does, except as listed',
   { timeout: 300_000 },
   async ([state, node, expected], { onTestFinished }) => {
-    const both: Deployment[] = [];
-    for (const deploy of [deployLockstep, deployRedis]) {
-      const one = await deploy();
-      onTestFinished(() => one.stop());
-      both.unshift(one);
-    }
+    const lockstep = await FaultyCluster.start();
+    onTestFinished(() => lockstep.stop());
+    await setOption(lockstep.cluster, 'redis-sentinel-replicas', true);
+    const redis = await OriginalNodes.start(await sentinelsAndCluster());
+    onTestFinished(() => redis.stop());
+    const both = [await fromMaster(redis), await fromMaster(lockstep)];
     expect(differences(await Promise.all(both.map((one) => answersOf(one, 0, FORMATS))))).toEqual(
       {},
     );
 
     const told = await Promise.all(both.map((one) => listen(one, node)));
-    for (const one of both) await STATES[state]!.enter(one);
+    const [fault, victims] = STATES[state]!;
+    for (const { nodes, order } of both) {
+      await Promise.all(victims.map((victim) => FAULTS[fault](nodes, order[victim]!)));
+      if (state === 'starting') nodes.resume(order[2]!);
+    }
     const compare = async (): Promise<Differences> => {
       const answers = await Promise.all(both.map((one) => answersOf(one, node, CONTENTS)));
       return differences(answers.map((each, i) => ({ ...each, ...told[i]!() })));

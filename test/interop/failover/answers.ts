@@ -1,6 +1,10 @@
 // What one node's Sentinel and Cluster ports say, without the addresses, ids and times.
 import { askOnce, RawClient, RedisError, type Reply } from '../../support/redis.ts';
-import type { Deployment } from './deployments.ts';
+
+/** The ports of three nodes. The first node is the master in both modes. */
+export interface Deployment {
+  readonly ports: Readonly<Record<'sentinel' | 'cluster', readonly number[]>>;
+}
 
 export type Answers = Record<string, string>;
 type Summary = (reply: Reply) => string;

@@ -1,5 +1,6 @@
-// Lock clients that add to one row without any fence: two holders at once lose an update.
+// Lock clients that take turns without any fence, so the checker judges their holds by time.
 import { setTimeout as sleep } from 'node:timers/promises';
+import { Holds, monotonicNs } from '../../../tools/checker/src/index.ts';
 import { until } from '../../support/until.ts';
 import { LockClient, type LockLibrary } from './lock-client.ts';
 
@@ -13,13 +14,12 @@ interface Worker {
 }
 
 export class Fleet {
-  row = 0;
-  updates = 0;
+  readonly holds = new Holds();
   /** Renewals and releases that did not succeed. */
   readonly failures: string[] = [];
   readonly #workers: Worker[] = [];
   readonly #leaseMs: number;
-  /** While it is set, the holder stays between its read and its write. */
+  /** While it is set, the holder keeps the lock. */
   #lingering: { hasHolder: boolean } | undefined;
   #isResting = false;
   #busy = 0;
@@ -101,28 +101,30 @@ export class Fleet {
   }
 
   async #cycle(client: LockClient, worker: Worker): Promise<void> {
-    let validUntilMs = 0;
-    const ask = async (operation: string): Promise<boolean> => {
-      const askedMs = performance.now();
+    const holder = { client: worker.library.name, door: 'redis', key: LOCK } as const;
+    let end = (): void => undefined;
+    const ask = async (operation: 'acquire' | 'extend' | 'release'): Promise<boolean> => {
+      const askedNs = monotonicNs();
       const lease = operation === 'release' ? '' : ` ${this.#leaseMs}`;
       const answer = await client.ask(`${operation} ${LOCK}${lease}`);
-      if (answer === 'yes') validUntilMs = askedMs + 0.9 * this.#leaseMs;
-      else if (operation !== 'acquire') this.failures.push(`${worker.library.name}: ${answer}`);
-      return answer === 'yes';
+      if (answer !== 'yes' && operation !== 'acquire') {
+        this.failures.push(`${worker.library.name}: ${answer}`);
+      }
+      if (answer !== 'yes' || operation === 'release') return false;
+      end();
+      // Without a fence, a holder can rely only on the lease that it was promised.
+      end = this.holds.begin(holder, askedNs + 0.9e6 * this.#leaseMs);
+      return true;
     };
     if (!(await ask('acquire'))) return;
-    const [read, lingering] = [this.row, this.#lingering];
+    const lingering = this.#lingering;
     await sleep(2);
     if (lingering?.hasHolder === false) {
       lingering.hasHolder = true;
       for (; this.#lingering === lingering; await sleep(50)) await ask('extend');
     }
-    // Without a fence, a holder can rely only on the lease that it was promised.
-    if (performance.now() < validUntilMs) {
-      this.row = read + 1;
-      this.updates++;
-      worker.updates++;
-    }
+    end();
+    worker.updates++;
     await ask('release');
   }
 }

@@ -19,6 +19,8 @@ export interface LockLibrary extends languages.Runner {
 }
 
 interface Traits {
+  /** In its driver. The default is its name. */
+  readonly recipe?: string;
   /** What stands before a lock's name in its key. */
   readonly prefix?: string;
   readonly extends?: false;
@@ -33,15 +35,17 @@ export const REDISSON = join(TOOLS, 'redisson');
 const jvm = (type: string, folder: string) => languages.inJava([type], [languages.jars(folder)]);
 
 const libraries = [
+  ...programs(languages.IN_NODE, 'ioredis', { ioredis: { recipe: 'SET-NX' } }),
+  ...programs(languages.IN_NODE, 'node-redis', { 'node-redis': { recipe: 'SET-NX' } }),
+  ...programs(languages.inPython('redis-py'), 'with_redis', { 'redis-py': { recipe: 'Lock' } }),
+  ...programs(jvm('WithJedis', 'java-locks'), 'WithJedis', { Jedis: { long: true } }),
+  ...programs(jvm('WithLettuce', 'java-locks'), 'WithLettuce', { Lettuce: { long: true } }),
   ...programs(languages.IN_NODE, 'leases', {
-    ioredis: {},
-    'node-redis': {},
     redlock: {},
     'redlock 5': {},
     'redis-semaphore': { prefix: 'mutex:' },
   }),
   ...programs(languages.inPython('redis-py'), 'leases', {
-    'redis-py': {},
     'python-redis-lock': { prefix: 'lock:' },
     'django-redis': { prefix: ':1:', long: true },
     'redlock-py': { extends: false, long: true },
@@ -55,8 +59,6 @@ const libraries = [
   }),
   ...programs(jvm('RedissonLeases', 'redisson'), 'RedissonLeases', { Redisson: {} }),
   ...programs(jvm('RedisLeases', 'java-locks'), 'RedisLeases', {
-    Jedis: { long: true },
-    Lettuce: { long: true },
     Spring: { prefix: 'spring:', long: true },
     ShedLock: { prefix: 'job-lock:test:', long: true },
   }),
@@ -76,7 +78,7 @@ function programs(
     ...runner,
     long: traits.long ?? false,
     name,
-    recipe: `${source} ${name.replace(' ', '-')}`,
+    recipe: `${source} ${traits.recipe ?? name.replace(' ', '-')}`,
     keyOf: (lock) => (traits.prefix ?? '') + lock,
     extends: traits.extends ?? true,
   }));

@@ -4,7 +4,7 @@
 import { expect, it, onTestFinished } from 'vitest';
 import { isLong } from '../../support/rounds.ts';
 import { startSecureCluster } from '../../support/secure-cluster.ts';
-import { restart, startClients } from './stage.ts';
+import { startClients } from './clients.ts';
 
 it.runIf(isLong)(
   '3,000 go-zookeeper clients with mutual TLS keep their sessions when the leader restarts',
@@ -16,7 +16,13 @@ it.runIf(isLong)(
     const counts = { ready: 0, load: 0, error: 0, noticed: 0, done: 0 };
     let restarts: Promise<unknown> | undefined;
     // The second leader also has half of the first one's clients.
-    const restartLeader = async (): Promise<void> => restart(stage, await stage.cluster.leader());
+    async function restartLeader(): Promise<void> {
+      const leader = await stage.cluster.leader();
+      await leader.stop('SIGTERM');
+      expect(leader.exitCode).toBe(0);
+      leader.start();
+      await stage.cluster.allHealthy();
+    }
     for await (const { kind } of clients.reports) {
       counts[kind]++;
       if (kind === 'ready') restarts = restartLeader().then(restartLeader).finally(clients.end);

@@ -2,7 +2,7 @@ import { type Operation, objectOf } from './operation.ts';
 import type { Verdict, Violation } from './verdict.ts';
 
 /** Operations that only record an observation. They may overlap their client's requests. */
-const NOTES = new Set(['event', 'progress', 'gone', 'watch']);
+const NOTES = new Set(['event', 'progress', 'gone', 'watch', 'hold']);
 
 /**
  * Checks the test, not the cluster: calls precede returns, a client has one operation in flight at

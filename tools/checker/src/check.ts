@@ -1,5 +1,6 @@
 import { checkAssumptions } from './assumptions.ts';
 import { checkEphemerals } from './ephemerals.ts';
+import { checkHolders } from './holders.ts';
 import { checkLeases } from './leases.ts';
 import { checkLinearizability } from './linearizability.ts';
 import { checkLocks } from './locks.ts';
@@ -17,6 +18,7 @@ export function checkHistory(operations: readonly Operation[]): Verdict[] {
     checkRevisions(operations),
     checkLinearizability(operations),
     checkLocks(operations),
+    checkHolders(operations),
     checkWatches(operations),
     checkLeases(operations),
     checkEphemerals(operations),

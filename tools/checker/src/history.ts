@@ -20,6 +20,7 @@ const NAMES: Readonly<Record<OperationName, true>> = {
   acquire: true,
   extend: true,
   release: true,
+  hold: true,
   guarded: true,
   grant: true,
   renew: true,
@@ -29,7 +30,7 @@ const NAMES: Readonly<Record<OperationName, true>> = {
   event: true,
   progress: true,
 };
-const PROTOCOLS = new Set(['etcd', 'zookeeper', 'redis']);
+const PROTOCOLS = new Set(['etcd', 'zookeeper', 'redis', 'consul']);
 const OUTCOMES = new Set(['ok', 'fail', 'unknown']);
 
 /** A malformed history. The message gives the line and the cause. */

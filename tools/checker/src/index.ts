@@ -3,6 +3,7 @@ export * from './check.ts';
 export * from './ephemerals.ts';
 export * from './file.ts';
 export * from './history.ts';
+export * from './holders.ts';
 export * from './lease-time.ts';
 export * from './leases.ts';
 export * from './linearizability.ts';

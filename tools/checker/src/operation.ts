@@ -1,5 +1,5 @@
 /** The protocol of an operation. Each protocol has its own keyspace. */
-export type Protocol = 'etcd' | 'zookeeper' | 'redis';
+export type Protocol = 'etcd' | 'zookeeper' | 'redis' | 'consul';
 
 /**
  * `ok`: answered, took effect. `fail`: refused for certain, no effect. `unknown`: the answer never
@@ -101,6 +101,14 @@ export interface Release extends Base {
   readonly result?: boolean;
 }
 
+/** From `call` to `return`, the client believed that it held the lock. */
+export interface Held extends Base {
+  readonly op: 'hold';
+  /** It held the lock as one of its readers. */
+  readonly shared?: boolean;
+  readonly token?: number;
+}
+
 /** A write to a resource under a lock's token; result is whether the token was accepted. */
 export interface GuardedWrite extends Base {
   readonly op: 'guarded';
@@ -162,6 +170,7 @@ export type Operation =
   | Acquire
   | Extend
   | Release
+  | Held
   | GuardedWrite
   | Renew
   | Revoke

@@ -50,6 +50,8 @@ function request(operation: Operation): string {
       return `extended lock ${key} with token ${operation.token} by ${operation.ttlMs} ms`;
     case 'release':
       return `released lock ${key} with token ${operation.token}`;
+    case 'hold':
+      return `held lock ${key}${operation.shared ? ' as a reader' : ''}`;
     case 'guarded': {
       const { lock, token, value } = operation;
       return `wrote ${key} = ${quote(value)} under token ${token} of ${lock}`;

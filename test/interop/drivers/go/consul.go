@@ -1,6 +1,6 @@
 //go:build long
 
-// Consul's Go library, in the holders check, the ordinary day and the lock matrix.
+// Consul's Go library, under faults and in the lock matrix.
 package main
 
 import (
@@ -21,10 +21,10 @@ type consulContender struct {
 }
 
 func init() {
-	recipes["holders consul-api"] = func(args []string) (calls, error) {
+	addWorker("consul Session", func(w worker) (calls, error) {
 		c := &consulContender{}
 		limited := &http.Client{Timeout: limit, Transport: api.DefaultConfig().Transport}
-		for _, address := range strings.Split(args[0], ",") {
+		for _, address := range strings.Split(w.addresses, ",") {
 			client, err := api.NewClient(&api.Config{Address: address, HttpClient: limited})
 			if err != nil {
 				return nil, err
@@ -35,7 +35,7 @@ func init() {
 		var err error
 		c.session, _, err = c.clients[0].Session().CreateNoChecks(&api.SessionEntry{TTL: leaseTime.String()}, nil)
 		return calls{"acquire": c.acquire, "release": c.release}, err
-	}
+	})
 }
 
 func (c *consulContender) moveAfter(err error) error {
@@ -64,46 +64,47 @@ func (c *consulContender) release(args []string) error {
 	return c.moveAfter(err)
 }
 
-func init() {
-	addPrograms("consul-api", func(p program) (step, error) {
-		// The client takes one address. It dials several as it would those of one DNS name: in order.
-		addresses, transport := strings.Split(p.address, ","), api.DefaultConfig().Transport
-		dial := transport.DialContext
-		transport.DialContext = func(ctx context.Context, network, _ string) (connection net.Conn, err error) {
-			for _, address := range addresses {
-				if connection, err = dial(ctx, network, address); err == nil {
-					break
-				}
+// The client takes one address. It dials several as it would those of one DNS name: in order.
+func defaultConsul(w worker) (*api.Client, error) {
+	addresses, transport := strings.Split(w.addresses, ","), api.DefaultConfig().Transport
+	dial := transport.DialContext
+	transport.DialContext = func(ctx context.Context, network, _ string) (connection net.Conn, err error) {
+		for _, address := range addresses {
+			if connection, err = dial(ctx, network, address); err == nil {
+				break
 			}
-			return connection, err
 		}
-		client, err := api.NewClient(&api.Config{Address: addresses[0], Transport: transport})
-		if p.recipe == "Lock" {
-			return func() error { return lockOnce(p, client) }, err
-		}
-		return func() error {
-			_, err := client.KV().Put(&api.KVPair{Key: p.name, Value: []byte(p.id)}, nil)
-			return err
-		}, err
-	})
+		return connection, err
+	}
+	return api.NewClient(&api.Config{Address: addresses[0], Transport: transport})
 }
 
-func lockOnce(p program, client *api.Client) error {
-	lock, err := client.LockKey(p.name)
-	if err != nil {
-		return err
-	}
-	lost, err := lock.Lock(nil)
-	if err != nil {
-		return err
-	}
-	p.workAsHolder()
-	select {
-	case <-lost:
-		p.report("lost-hold", "the lock's channel is closed")
-	default:
-	}
-	return lock.Unlock()
+func init() {
+	addWorker("consul Put", func(w worker) (calls, error) {
+		client, err := defaultConsul(w)
+		pair := &api.KVPair{Key: w.name, Value: []byte(w.id)}
+		return steps(func() error { return errorFrom(client.KV().Put(pair, nil)) }), err
+	})
+	addWorker("consul Lock", func(w worker) (calls, error) {
+		client, err := defaultConsul(w)
+		var lock *api.Lock
+		var lost <-chan struct{}
+		return calls{
+			"acquire": func(args []string) (err error) {
+				lock = must(client.LockKey(args[0]))
+				lost, err = lock.Lock(nil)
+				return err
+			},
+			"release": func([]string) error {
+				select {
+				case <-lost:
+					w.report("lost-hold", "the lock's channel is closed")
+				default:
+				}
+				return lock.Unlock()
+			},
+		}, err
+	})
 }
 
 func init() {

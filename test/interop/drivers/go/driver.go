@@ -22,6 +22,7 @@ var (
 	errNo       = errors.New("no")
 	ctx         = context.Background()
 	sessionTime = duration(os.Getenv("SESSION_MS"))
+	limit       = duration(os.Getenv("LIMIT_MS"))
 	leaseTime   = duration(os.Getenv("LEASE_MS"))
 )
 
@@ -46,9 +47,22 @@ func held(release func() error) calls {
 	return calls{"release": plain(release), "renew": func([]string) error { return nil }}
 }
 
+// One client under faults. ../libraries.ts describes its calls.
+type worker struct{ addresses, name, id string }
+
+func (w worker) report(kind string, text any) { fmt.Println(w.id, "saw", kind, text) }
+
+func addWorker(recipe string, open func(worker) (calls, error)) {
+	recipes[recipe] = func(args []string) (calls, error) { return open(worker{args[0], args[1], args[2]}) }
+}
+
+func steps(step func() error) calls { return calls{"step": plain(step), "resume": plain(step)} }
+
+func errorFrom[T any](_ T, err error) error { return err }
+
 func run(id, call string, args []string) error {
 	if call == "open" {
-		opened, err := recipes[args[0]+" "+args[1]](args[2:])
+		opened, err := recipes[args[0]+" "+args[1]](append(args[2:], id))
 		contenders.Store(id, opened)
 		return err
 	}

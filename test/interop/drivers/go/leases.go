@@ -6,6 +6,8 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"strconv"
+	"strings"
 	"time"
 
 	"github.com/go-redsync/redsync/v4"
@@ -24,8 +26,23 @@ func init() {
 	}
 }
 
-func newRedis(address string) *redis.Client {
-	options := &redis.Options{Addr: address}
+// Reads `[MODE/]HOST:PORT,…`.
+func parse(addresses string) (mode string, nodes []string) {
+	slash := strings.Index(addresses, "/")
+	return addresses[:max(0, slash)], strings.Split(addresses[slash+1:], ",")
+}
+
+func newRedis(addresses string) redis.UniversalClient {
+	mode, nodes := parse(addresses)
+	if mode == "cluster" {
+		return redis.NewClusterClient(&redis.ClusterOptions{Addrs: nodes})
+	}
+	if mode != "" {
+		return redis.NewFailoverClient(&redis.FailoverOptions{
+			MasterName: "mymaster", SentinelAddrs: nodes, ReplicaOnly: mode == "replica",
+		})
+	}
+	options := &redis.Options{Addr: addresses}
 	if os.Getenv("NO_READ_TIMEOUT") != "" {
 		options.ReadTimeout = -1
 	}
@@ -68,7 +85,42 @@ func viaClient(address string) calls {
 		"acquire": func(args []string) error { return done(client.SetNX(ctx, args[0], owner, duration(args[1])).Result()) },
 		"extend":  func(args []string) error { return ifOwner("redis.call('pexpire', KEYS[1], ARGV[2])", args[0], args[1]) },
 		"release": func(args []string) error { return ifOwner("redis.call('del', KEYS[1])", args[0], "0") },
+		"read":    func(args []string) error { return client.Exists(ctx, args[0]).Err() },
+		"close":   plain(client.Close),
+		"produce": func(args []string) error {
+			queue, payload := args[0], strings.Repeat("x", must(strconv.Atoi(args[2])))
+			pipeline := client.Pipeline()
+			for n := range must(strconv.Atoi(args[1])) {
+				pipeline.Set(ctx, fmt.Sprintf("%s:%d", queue, n), payload, 0)
+				pipeline.RPush(ctx, queue, n)
+			}
+			return errorFrom(pipeline.Exec(ctx))
+		},
 	}
+}
+
+func init() {
+	addWorker("leases rueidis", func(w worker) (calls, error) {
+		mode, nodes := parse(w.addresses)
+		options := rueidis.ClientOption{InitAddress: nodes}
+		if mode != "cluster" {
+			options.Sentinel.MasterSet = "mymaster"
+		}
+		if mode == "replica" {
+			options.SendToReplicas = func(command rueidis.Completed) bool { return command.IsReadOnly() }
+		}
+		client, err := rueidis.NewClient(options)
+		if err != nil {
+			return calls{"close": plain(func() error { return err })}, err
+		}
+		return calls{
+			"acquire": func(args []string) error {
+				return client.Do(ctx, client.B().Set().Key(args[0]).Value(w.id).Nx().Px(duration(args[1])).Build()).Error()
+			},
+			"read":  func(args []string) error { return client.Do(ctx, client.B().Exists().Key(args[0]).Build()).Error() },
+			"close": plain(func() error { client.Close(); return nil }),
+		}, nil
+	})
 }
 
 func viaRedsync(address string) calls {

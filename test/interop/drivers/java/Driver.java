@@ -11,6 +11,7 @@ import java.util.concurrent.Executors;
 /**
  * The Java driver. ../driver.ts describes the protocol. `open` makes an instance of the named class
  * and calls its `open`. Other calls go to the methods of what that returns, or else of the instance.
+ * A method need not take the last words.
  */
 public class Driver {
   static final int SESSION_MS = ms("SESSION_MS"), LEASE_MS = ms("LEASE_MS"), POLL_MS = ms("POLL_MS");
@@ -23,12 +24,12 @@ public class Driver {
   }
 
   public static void main(String[] args) {
-    // Curator's and Redisson's locks belong to a thread, so each contender has its own.
+    // Curator's and Redisson's locks belong to a thread, so each contender has its own, named by its ID.
     Map<String, Executor> threads = new HashMap<>();
     for (Scanner lines = new Scanner(System.in); lines.hasNextLine(); ) {
       List<String> words = List.of(lines.nextLine().split(" "));
       String id = words.get(0);
-      threads.computeIfAbsent(id, (unused) -> Executors.newSingleThreadExecutor())
+      threads.computeIfAbsent(id, (unused) -> Executors.newSingleThreadExecutor(Thread.ofPlatform().name(id).factory()))
           .execute(() -> System.out.println(id + " " + answer(id, words.get(1), words.subList(2, words.size()))));
     }
     System.exit(0);
@@ -50,8 +51,8 @@ public class Driver {
   private static Object invoke(Object target, String name, List<String> words) throws Exception {
     for (Class<?> type = target.getClass(); type != null; type = type.getSuperclass()) {
       for (Method method : type.getDeclaredMethods()) {
-        if (!method.getName().equals(name) || method.getParameterCount() != words.size()) continue;
-        Object[] args = new Object[words.size()];
+        if (!method.getName().equals(name) || method.getParameterCount() > words.size()) continue;
+        Object[] args = new Object[method.getParameterCount()];
         for (int i = 0; i < args.length; i++) args[i] = parse(words.get(i), method.getParameterTypes()[i]);
         return method.invoke(target, args);
       }

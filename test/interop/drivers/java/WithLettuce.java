@@ -1,38 +1,87 @@
+import io.lettuce.core.ReadFrom;
+import io.lettuce.core.RedisChannelHandler;
 import io.lettuce.core.RedisClient;
+import io.lettuce.core.RedisConnectionStateListener;
 import io.lettuce.core.RedisURI;
 import io.lettuce.core.ScriptOutputType;
 import io.lettuce.core.SetArgs;
-import io.lettuce.core.api.sync.RedisCommands;
-import java.util.UUID;
+import io.lettuce.core.api.StatefulRedisConnection;
+import io.lettuce.core.cluster.RedisClusterClient;
+import io.lettuce.core.cluster.api.sync.RedisClusterCommands;
+import io.lettuce.core.codec.StringCodec;
+import io.lettuce.core.masterreplica.MasterReplica;
+import java.util.ArrayList;
+import java.util.concurrent.CompletableFuture;
+import java.util.stream.Stream;
 
-class WithLettuce extends Driver {
+class WithLettuce extends Client implements RedisConnectionStateListener {
   static {
     // ZooKeeper brings the epoll transport of an older Netty than the one that Lettuce gets.
     System.setProperty("io.lettuce.core.epoll", "false");
   }
 
   private static final RedisClient CLIENT = RedisClient.create();
-  private final String owner = UUID.randomUUID().toString();
-  private RedisCommands<String, String> redis;
+  private RedisClusterCommands<String, String> redis;
+  private AutoCloseable closing;
+  /** Unless it is a client of a cluster. */
+  private StatefulRedisConnection<String, String> connection;
 
-  void open(String[] addresses) {
-    String target = String.join(",", addresses) + "?timeout=" + SILENT_LIMIT_MS + "ms";
-    String uri = addresses.length > 1 ? "redis-sentinel://" + target + "#mymaster" : "redis://" + target;
-    redis = CLIENT.connect(RedisURI.create(uri)).sync();
+  void open(String recipe, String addresses) {
+    String mode = modeOf(addresses);
+    String target = String.join(",", nodesOf(addresses, "")) + (SILENT_LIMIT_MS > 0 ? "?timeout=" + SILENT_LIMIT_MS + "ms" : "");
+    if (mode.equals("cluster")) {
+      var nodes = Stream.of(nodesOf(addresses, "redis://")).map(RedisURI::create).toList();
+      var client = RedisClusterClient.create(CLIENT.getResources(), nodes);
+      redis = client.connect().sync();
+      closing = client;
+      return;
+    }
+    var uri = RedisURI.create(mode.isEmpty() ? "redis://" + target : "redis-sentinel://" + target + "#mymaster");
+    if (mode.equals("replica")) {
+      // As Spring does with read-from=replica.
+      var replicated = MasterReplica.connect(CLIENT, StringCodec.UTF8, uri);
+      replicated.setReadFrom(ReadFrom.REPLICA);
+      connection = replicated;
+    } else {
+      connection = CLIENT.connect(uri);
+      connection.addListener(this);
+    }
+    redis = connection.sync();
+    closing = connection;
   }
 
-  /** If the lock is taken, an attempt whose reply was lost may have taken it. */
-  boolean acquire(String name) {
-    return redis.set(name, owner, SetArgs.Builder.nx().px(LEASE_MS)) != null
-        || ifOwner(name, "'pexpire', KEYS[1], " + LEASE_MS);
+  boolean acquire(String key, int ms) {
+    return redis.set(key, owner, SetArgs.Builder.nx().px(ms)) != null;
   }
 
-  void release(String name) {
-    ifOwner(name, "'del', KEYS[1]");
+  boolean extend(String key, String ms) {
+    return redis.<Boolean>eval(EXTEND, ScriptOutputType.BOOLEAN, new String[] {key}, owner, ms);
   }
 
-  private boolean ifOwner(String name, String call) {
-    String script = "if redis.call('get', KEYS[1]) == ARGV[1] then return redis.call(" + call + ") end return 0";
-    return redis.<Boolean>eval(script, ScriptOutputType.BOOLEAN, new String[] {name}, owner);
+  boolean release(String key) {
+    return redis.<Boolean>eval(RELEASE, ScriptOutputType.BOOLEAN, new String[] {key}, owner);
+  }
+
+  void produce(String queue, int jobs, int bytes) {
+    String payload = "x".repeat(bytes);
+    var calls = new ArrayList<CompletableFuture<?>>();
+    for (int n = 0; n < jobs; n++) {
+      calls.add(connection.async().set(queue + ":" + n, payload).toCompletableFuture());
+      calls.add(connection.async().rpush(queue, "" + n).toCompletableFuture());
+    }
+    CompletableFuture.allOf(calls.toArray(CompletableFuture[]::new)).join();
+  }
+
+  void read(String key) {
+    redis.get(key);
+  }
+
+  void close() throws Exception {
+    closing.close();
+  }
+
+  @Override
+  public void onRedisDisconnected(RedisChannelHandler<?, ?> connection) {
+    report("disconnect", "closed");
   }
 }

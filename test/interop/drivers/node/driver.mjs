@@ -1,15 +1,25 @@
 // The Node.js driver. ../driver.ts describes the protocol. Each file beside it exports `RECIPES`.
 import { createInterface } from 'node:readline';
 
-export const say = (...words) => console.log(words.join(' ').replace(/\s+/g, ' '));
+const ms = (variable) => Number(process.env[variable]) || undefined;
+export const [LIMIT_MS, SILENT_LIMIT_MS, LEASE_MS] = [
+  ms('LIMIT_MS'),
+  ms('SILENT_LIMIT_MS'),
+  ms('LEASE_MS'),
+];
+
+export const steps = (step) => ({ step, resume: step });
+
+const say = (...words) => console.log(words.join(' ').replace(/\s+/g, ' '));
 
 const contenders = new Map();
 
 async function run(id, call, ...args) {
   if (call !== 'open') return contenders.get(id)[call](...args);
-  const [file, recipe, ...rest] = args;
+  const [file, recipe, addresses, name] = args;
   const { RECIPES } = await import(`./${file}.mjs`);
-  contenders.set(id, await RECIPES[recipe](...rest));
+  const report = (kind, text) => say(id, 'saw', kind, text);
+  contenders.set(id, await RECIPES[recipe](addresses, { id, name, report }));
 }
 
 createInterface(process.stdin)

@@ -1,41 +1,12 @@
 // Redis locks that are tried once, for a given time. ../../redis/lock-client.ts describes the calls.
-import { randomUUID } from 'node:crypto';
 import { Redis } from 'ioredis';
-import { createClient } from 'redis';
 import { Mutex } from 'redis-semaphore';
 import Redlock4 from 'redlock';
 import Redlock5, { ExecutionError } from 'redlock-5';
 
 const held = new Map();
 
-/** The recipe of Redis' documentation: SET NX PX, and scripts that look at the owner first. */
-const owner = randomUUID();
-const IF_OWNER = "if redis.call('get', KEYS[1]) ~= ARGV[1] then return 0 end return ";
-const EXTEND = `${IF_OWNER}redis.call('pexpire', KEYS[1], ARGV[2])`;
-const RELEASE = `${IF_OWNER}redis.call('del', KEYS[1])`;
-
 const libraries = {
-  ioredis(address) {
-    const redis = new Redis(`redis://${address}`);
-    return {
-      acquire: async (name, ms) => (await redis.set(name, owner, 'PX', ms, 'NX')) === 'OK',
-      extend: async (name, ms) => (await redis.eval(EXTEND, 1, name, owner, ms)) === 1,
-      release: async (name) => (await redis.eval(RELEASE, 1, name, owner)) === 1,
-    };
-  },
-  async 'node-redis'(address) {
-    const redis = createClient({ url: `redis://${address}` });
-    redis.on('error', () => undefined);
-    await redis.connect();
-    const run = (script, name, ...words) =>
-      redis.eval(script, { keys: [name], arguments: [owner, ...words.map(String)] });
-    const lease = (ms) => ({ condition: 'NX', expiration: { type: 'PX', value: ms } });
-    return {
-      acquire: async (name, ms) => (await redis.set(name, owner, lease(ms))) === 'OK',
-      extend: async (name, ms) => (await run(EXTEND, name, ms)) === 1,
-      release: async (name) => (await run(RELEASE, name)) === 1,
-    };
-  },
   redlock(address) {
     const redlock = new Redlock4([new Redis(`redis://${address}`)], { retryCount: 0 });
     return {
@@ -48,9 +19,14 @@ const libraries = {
           .then(() => true),
     };
   },
-  'redlock-5'(address) {
-    const redlock = new Redlock5([new Redis(`redis://${address}`)], { retryCount: 0 });
+  'redlock-5'(address, { report }) {
+    const redis = new Redis(`redis://${address}`).on('error', () => undefined);
+    const redlock = new Redlock5([redis], { retryCount: 0 });
     return {
+      async token(name) {
+        const token = await redis.call('FENCE', name, held.get(name).value);
+        if (token !== null) report('token', token);
+      },
       acquire: async (name, ms) => held.set(name, await redlock.acquire([name], ms)),
       extend: async (name, ms) => held.set(name, await held.get(name).extend(ms)),
       release: async (name) => held.get(name).release(),
@@ -88,10 +64,10 @@ function refused(failure) {
   throw failure;
 }
 
-const recipe = (open) => async (address) => {
-  const locks = await open(address);
+const recipe = (open) => (address, client) => {
+  const locks = open(address, client);
   const call = (name) => (lock, ms) => locks[name](lock, Number(ms)).then(Boolean, refused);
-  return { acquire: call('acquire'), extend: call('extend'), release: call('release') };
+  return { ...locks, acquire: call('acquire'), extend: call('extend'), release: call('release') };
 };
 
 export const RECIPES = Object.fromEntries(

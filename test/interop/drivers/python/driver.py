@@ -5,7 +5,10 @@ import logging
 import os
 import signal
 import sys
+import threading
 from concurrent.futures import ThreadPoolExecutor
+
+LIMIT, LEASE = (int(os.environ.get(name, 0)) / 1000 or None for name in ("LIMIT_MS", "LEASE_MS"))
 
 contenders: dict[str, object] = {}
 
@@ -13,6 +16,19 @@ contenders: dict[str, object] = {}
 def say(*words: object) -> None:
     line = " ".join(" ".join(map(str, words)).split())
     os.write(1, f"{line[:500]}\n".encode())
+
+
+class Client:
+    """A library's client under faults. Its thread is named by its ID."""
+
+    def __init__(self) -> None:
+        self.id = threading.current_thread().name.split("_")[0]
+
+    def report(self, kind: str, text: object) -> None:
+        say(self.id, "saw", kind, text)
+
+    def resume(self) -> None:
+        self.step()
 
 
 def answer(id: str, call: str, *args: str) -> None:
@@ -34,5 +50,5 @@ if __name__ == "__main__":
     threads: dict[str, ThreadPoolExecutor] = {}
     for line in sys.stdin:
         words = line.split()
-        threads.setdefault(words[0], ThreadPoolExecutor(1)).submit(answer, *words)
+        threads.setdefault(words[0], ThreadPoolExecutor(1, words[0])).submit(answer, *words)
     os._exit(0)

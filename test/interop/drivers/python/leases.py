@@ -23,10 +23,7 @@ class Leases:
 held = {}
 
 
-def with_redis_py(own, operation, name, seconds):
-    if operation == "acquire":
-        held[name] = own.client.lock(name, timeout=seconds)
-        return held[name].acquire(blocking=False)
+def change_redis_py_lock(operation, name, seconds):
     try:
         if operation == "extend":
             return held[name].extend(seconds, replace_ttl=True)
@@ -62,7 +59,7 @@ def with_django_redis(own, operation, name, seconds):
     if operation == "acquire":
         held[name] = cache.lock(name, timeout=seconds)
         return held[name].acquire(blocking=False)
-    return with_redis_py(own, operation, name, seconds)
+    return change_redis_py_lock(operation, name, seconds)
 
 
 def with_redlock_py(own, operation, name, seconds):
@@ -90,7 +87,6 @@ def with_pottery(own, operation, name, seconds):
 
 
 LIBRARIES = {
-    "redis-py": with_redis_py,
     "python-redis-lock": with_python_redis_lock,
     "django-redis": with_django_redis,
     "redlock-py": with_redlock_py,

@@ -1,15 +1,15 @@
 // @module-tag release
 // @module-tag long
 
+import { randomInt } from 'node:crypto';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import type { ClusterStatus } from '../../../../packages/admin/src/index.ts';
-import { type Fault, Nemesis } from '../../../chaos/nemesis.ts';
-import { PeerNetwork } from '../../../chaos/peer-network.ts';
-import { Random } from '../../../chaos/random.ts';
+import { FAULTS } from '../../../chaos/faults.ts';
 import { Cluster, type Member } from '../../../support/cluster.ts';
+import { FaultyCluster } from '../../../support/faulty-cluster.ts';
 import { spawnTied } from '../../../support/processes.ts';
 import { TOOLS } from '../../../support/tools.ts';
 import { pass, until } from '../../../support/until.ts';
@@ -28,10 +28,12 @@ if (asked !== undefined && !/^[1-9]\d*$/.test(asked)) {
 
 /** The two lengths have no common factor, so twelve rounds have every combination. */
 const TRAFFIC = ['EtcdPutDeleteLease', 'Kubernetes', 'EtcdPut', 'KubernetesCreateDelete'];
-const FAULTS: readonly (readonly Fault[])[] = [
-  ['kill the leader', 'pause the leader'],
-  ['pause a follower', 'kill a follower'],
-  ['pause a majority', 'kill all'],
+/** A fault, and the members that it hits, counted from the leader. */
+type Fault = `${'kill' | 'freeze'} ${string}`;
+const PAIRS: readonly (readonly Fault[])[] = [
+  ['kill 0', 'freeze 0'],
+  ['freeze 1', 'kill 2'],
+  ['freeze 0 1', 'kill 0 1 2'],
 ];
 /** Each member answers this many calls before the first fault, and after every fault. */
 const CALLS_BETWEEN_FAULTS = 150;
@@ -40,7 +42,7 @@ const isBusy = process.env.LOCKSTEP_ROBUSTNESS_BUSY === '1';
 describe.runIf(asked !== undefined)("etcd's robustness checker", () => {
   for (let round = 0; round < Number(asked ?? 1); round++) {
     const traffic = TRAFFIC[round % TRAFFIC.length]!;
-    const faults = FAULTS[round % FAULTS.length]!;
+    const faults = PAIRS[round % PAIRS.length]!;
     const title = `accepts round ${round + 1}: ${traffic}, ${faults.join(', ')}`;
     it(title, { timeout: 900_000 }, async () => {
       const directory = mkdtempSync(join(tmpdir(), 'lockstep-robustness-'));
@@ -96,19 +98,13 @@ async function record(directory: string, traffic: string, faults: readonly Fault
 }
 
 async function inject(cluster: Cluster, faults: readonly Fault[]): Promise<void> {
-  const nemesis = new Nemesis({
-    cluster,
-    network: new PeerNetwork(),
-    ids: new Map(),
-    smallDisks: undefined,
-    slowDisks: undefined,
-    stopping: () => false,
-    log() {},
-  });
-  const random = new Random(Date.now(), 'nemesis');
-  for (const fault of faults) {
-    await nemesis.strike(fault, random);
-    await cluster.allHealthy();
+  const nodes = new FaultyCluster(cluster);
+  for (const [fault, ...victims] of faults.map((words) => words.split(' '))) {
+    const leader = await nodes.leader();
+    const strike = FAULTS[fault as 'kill' | 'freeze'];
+    await Promise.all(victims.map((offset) => strike(nodes, (leader + Number(offset)) % 3)));
+    await pass(randomInt(800, 5000) / (fault === 'kill' ? 2 : 1));
+    await nodes.heal();
     await allServe(cluster);
   }
 }

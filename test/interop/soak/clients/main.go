@@ -1,5 +1,5 @@
 // The clients of the soak and of the crowd. The argument is a `settings` in JSON. Each line of the
-// output is a `Report` of ../stage.ts. The end of the input ends the run.
+// output is a `Report` of ../clients.ts. The end of the input ends the run.
 package main
 
 import (

@@ -1,0 +1,5 @@
+// @module-tag release
+
+import { testPlan } from './as-test.ts';
+
+testPlan('failover');

@@ -1,0 +1,6 @@
+// @module-tag release
+
+import { testPlan } from './as-test.ts';
+
+testPlan('holders');
+testPlan('holders-short-limits');
