@@ -50,6 +50,8 @@ export class Member {
   failures = 0;
   /** Another build's entry point, for upgrades. */
   main = SERVER;
+  /** Options of Node.js. */
+  nodeArgs: readonly string[] = [];
   /** Exit code of the last process that ended by itself; undefined while one runs. */
   exitCode: number | undefined;
 
@@ -79,7 +81,7 @@ export class Member {
 
   start(): void {
     tally('member');
-    const child = spawnTied(process.execPath, [this.main, ...this.args], {
+    const child = spawnTied(process.execPath, [...this.nodeArgs, this.main, ...this.args], {
       stdio: ['ignore', 'pipe', 'pipe'],
       env: { ...memberEnvironment(), ...this.#env },
     });
@@ -152,6 +154,7 @@ export interface Surroundings {
   readonly env?: (name: string) => NodeJS.ProcessEnv;
   /** The build that they start as; left out: `SERVER`. */
   readonly main?: string | undefined;
+  readonly nodeArgs?: readonly string[];
   /** Runs before a member starts for the first time: it may make its data directory. */
   readonly prepare?: (member: Member) => void;
 }
@@ -220,6 +223,7 @@ export class Cluster {
     const cluster = new Cluster(directory, members, flags, surroundings);
     for (const member of members) {
       member.main = main;
+      member.nodeArgs = surroundings.nodeArgs ?? [];
       surroundings.prepare?.(member);
       member.start();
     }

@@ -1,6 +1,6 @@
 // The costliest plain requests that the limits allow.
 import { etcdApi } from '@lockstep/adapter-etcd';
-import { callFramed, field, grpcFrame } from '../../../tools/bench/src/neighbours/etcd-client.ts';
+import { field, grpcFrame } from '../../../tools/bench/src/neighbours/etcd-client.ts';
 import { putMany } from '../../../tools/bench/src/neighbours/etcd-noises.ts';
 import { GrpcConnection } from '../../../tools/bench/src/neighbours/grpc-connection.ts';
 import {
@@ -61,7 +61,7 @@ const prefixDeletes: Noise = {
     ]);
     const send = async () => {
       await Promise.all(times(ITEMS / 125, (i) => putMany(connection, `${name}/${i}`)));
-      await callFramed(connection, etcdApi.KV.deleteRange.path, grpcFrame(range));
+      await connection.unary(etcdApi.KV.deleteRange.path, grpcFrame(range));
     };
     return { send, close: () => connection.close() };
   },

@@ -1,18 +1,15 @@
 // The load generator of the headline benchmark: third-party clients, each with its own connection
 // and one operation in flight.
 //
-//	clients WORKLOAD CLIENTS VALUE_BYTES ADDRESS...
+//	clients WORKLOAD CLIENTS ADDRESS...
 //
 // It connects and prints one line. Each input line "SETTLE_MS MEASURE_MS" then runs one turn and
 // prints the result as JSON. The first failed operation ends the program.
-// With BENCH_SECRET in the environment, the clients log in as the tenant "bench".
-// With BENCH_CA, etcd clients use TLS and trust the CA in that file.
 //
 // In place of a workload, the first argument may name one of the helpers.
 package main
 
 import (
-	"bytes"
 	"encoding/json"
 	"fmt"
 	"log"
@@ -81,7 +78,7 @@ func turn(operations []func(), settle, measure time.Duration) result {
 }
 
 // Each takes three or more arguments.
-var helpers = map[string]func(args []string){"relay": relay, "fill": fill, "await": await, "paced": paced}
+var helpers = map[string]func(args []string){"fill": fill, "await": await, "paced": paced}
 
 func main() {
 	log.SetFlags(0)
@@ -90,20 +87,16 @@ func main() {
 		helpers[os.Args[1]](os.Args[2:])
 		return
 	}
-	if len(os.Args) < 5 || workloads[os.Args[1]] == nil {
-		log.Fatal("usage: clients WORKLOAD CLIENTS VALUE_BYTES ADDRESS...")
+	if len(os.Args) < 4 || workloads[os.Args[1]] == nil {
+		log.Fatal("usage: clients WORKLOAD CLIENTS ADDRESS...")
 	}
 	log.SetPrefix(os.Args[1] + ": ")
 	operations := make([]func(), must(strconv.Atoi(os.Args[2])))
-	value := bytes.Repeat([]byte("v"), must(strconv.Atoi(os.Args[3])))
-	addresses := os.Args[4:]
+	addresses := os.Args[3:]
 	run := fmt.Sprintf("bench-%d", os.Getpid())
-	if secret != "" {
-		run = tenant + "/" + run
-	}
 	for id := range operations {
 		own := fmt.Sprintf("%s-%d", run, id)
-		operations[id] = workloads[os.Args[1]](client{addresses[id%len(addresses)], run, own, value})
+		operations[id] = workloads[os.Args[1]](client{addresses[id%len(addresses)], run, own})
 	}
 	fmt.Println("{}")
 	for {

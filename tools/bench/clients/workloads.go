@@ -2,11 +2,8 @@ package main
 
 import (
 	"context"
-	"crypto/tls"
-	"crypto/x509"
 	"io"
 	"log"
-	"os"
 	"strings"
 	"time"
 
@@ -22,16 +19,11 @@ type client struct {
 	address string
 	// A name that all clients of this process share, and one that only this client uses.
 	shared, own string
-	value       []byte
 }
 
-const tenant = "bench"
-
 var (
-	secret = os.Getenv("BENCH_SECRET")
-	caFile = os.Getenv("BENCH_CA")
-	ctx    = context.Background()
-	acl    = zk.WorldACL(zk.PermAll)
+	ctx = context.Background()
+	acl = zk.WorldACL(zk.PermAll)
 	// Each function ends one session, so that it does not expire during a later measurement.
 	sessions []func()
 	release  = redis.NewScript(
@@ -40,22 +32,12 @@ var (
 
 func (c client) etcd() *clientv3.Client {
 	config := clientv3.Config{Endpoints: strings.Split(c.address, ","), Logger: zap.NewNop()}
-	if secret != "" {
-		config.Username, config.Password = tenant, secret
-	}
-	if caFile != "" {
-		config.TLS = &tls.Config{RootCAs: x509.NewCertPool()}
-		expect(config.TLS.RootCAs.AppendCertsFromPEM(must(os.ReadFile(caFile))), "BENCH_CA has no certificate")
-	}
 	return must(clientv3.New(config))
 }
 
 func (c client) zookeeper() *zk.Conn {
 	connection, _, err := zk.Connect([]string{c.address}, 30*time.Second, zk.WithLogger(log.New(io.Discard, "", 0)))
 	check(err)
-	if secret != "" {
-		check(connection.AddAuth("digest", []byte(tenant+":"+secret)))
-	}
 	sessions = append(sessions, connection.Close)
 	return connection
 }
@@ -63,7 +45,6 @@ func (c client) zookeeper() *zk.Conn {
 func (c client) redis() *redis.Client {
 	return redis.NewClient(&redis.Options{
 		Addr: c.address, PoolSize: 1, Protocol: 2, DisableIdentity: true, MaxRetries: -1, ReadTimeout: time.Minute,
-		Password: secret,
 	})
 }
 
@@ -97,50 +78,15 @@ func (c client) zookeeperLock(name string) func() {
 
 // Each workload connects one client and returns its operation.
 var workloads = map[string]func(client) func(){
-	"etcd-put": func(c client) func() {
-		etcd, value := c.etcd(), string(c.value)
-		return func() { must(etcd.Put(ctx, c.own, value)) }
-	},
-	"etcd-get": func(c client) func() {
-		etcd := c.etcd()
-		must(etcd.Put(ctx, c.own, string(c.value)))
-		return func() { expect(len(must(etcd.Get(ctx, c.own)).Kvs) == 1, "the key was not read") }
-	},
-	"etcd-keep-alive": func(c client) func() {
-		etcd := c.etcd()
-		lease := must(etcd.Grant(ctx, 86400)).ID
-		return func() { must(etcd.KeepAliveOnce(ctx, lease)) }
-	},
 	"etcd-mutex":         func(c client) func() { return c.etcdMutex(c.shared) },
 	"etcd-own-mutex":     func(c client) func() { return c.etcdMutex(c.own) },
 	"zookeeper-lock":     func(c client) func() { return c.zookeeperLock(c.shared) },
 	"zookeeper-own-lock": func(c client) func() { return c.zookeeperLock(c.own) },
-	"zookeeper-set": func(c client) func() {
-		connection := c.zookeeper()
-		path := must(connection.Create("/"+c.own, nil, 0, acl))
-		return func() { must(connection.Set(path, c.value, -1)) }
-	},
-	"zookeeper-create": func(c client) func() {
-		connection := c.zookeeper()
-		prefix := must(connection.Create("/"+c.own, nil, 0, acl)) + "/n-"
-		return func() { must(connection.Create(prefix, c.value, zk.FlagSequence, acl)) }
-	},
-	"redis-set": func(c client) func() {
-		connection := c.redis()
-		return func() { check(connection.Set(ctx, c.own, c.value, 0).Err()) }
-	},
 	"redis-lock": func(c client) func() {
 		connection, keys := c.redis(), []string{c.own}
 		return func() {
 			check(connection.Do(ctx, "SET", c.own, c.own, "NX", "PX", 30000).Err())
 			expect(must(release.Run(ctx, connection, keys, c.own).Int()) == 1, "the lock was lost")
-		}
-	},
-	"lock-acquire": func(c client) func() {
-		connection := c.redis()
-		return func() {
-			must(connection.Do(ctx, "LOCK", "ACQUIRE", c.shared, c.own, "PX", 30000, "BLOCK", 30000).Int64())
-			expect(must(connection.Do(ctx, "LOCK", "RELEASE", c.shared, c.own).Int()) == 1, "the lock was lost")
 		}
 	},
 }

@@ -9,9 +9,9 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { parseArgs } from 'node:util';
 import type { History } from '../../../packages/admin/src/api.ts';
 import { BLANK, directoryFiles, Journal, Kind } from '../../../packages/journal/src/index.ts';
+import { MAIN } from '../../../test/support/cluster.ts';
 import { RawClient } from '../../../test/support/redis.ts';
 import { until } from '../../../test/support/until.ts';
-import { LOCKSTEP } from './processes.ts';
 import { printRuntime } from './runtime.ts';
 
 const PORTS = { peer: 24_410, redis: 24_411, admin: 24_412 };
@@ -34,7 +34,7 @@ process.once('exit', () => {
 });
 const admin = `127.0.0.1:${PORTS.admin}`;
 const lockstep = (...words: string[]): unknown =>
-  execFileSync(process.execPath, [LOCKSTEP, ...words], { cwd });
+  execFileSync(process.execPath, [MAIN, ...words], { cwd });
 const cpu = async (): Promise<{ sliceMs: number; cpuMs: number }> => {
   member.send('report');
   return (await once(member, 'message'))[0];
@@ -42,7 +42,7 @@ const cpu = async (): Promise<{ sliceMs: number; cpuMs: number }> => {
 
 async function start(data: string): Promise<void> {
   const words = [
-    ...['--import', new URL('history-slices.js', import.meta.url).href, LOCKSTEP, 'serve'],
+    ...['--import', new URL('history-slices.js', import.meta.url).href, MAIN, 'serve'],
     ...[
       `--data-dir=${data}`,
       '--name=n1',

@@ -11,11 +11,6 @@ const BENCHMARKS: Readonly<Record<string, Benchmark>> = {
     script: './headline/main.ts',
     summary: 'Rates and restarts beside the baselines or another build (the default)',
   },
-  consul: {
-    script: './headline/main.ts',
-    summary: "Consul's rows of compare, in short turns",
-    preset: ['--rows', 'consul', '--turns', '7', '--seconds', '0.7', '--warm-up', '15'],
-  },
   failover: {
     script: './failover/main.ts',
     summary: 'The pause in writes when the leader fails, beside etcd and ZooKeeper',
@@ -35,31 +30,17 @@ const BENCHMARKS: Readonly<Record<string, Benchmark>> = {
   node: { script: './node/main.ts', summary: '@lockstep/node beside hashicorp/raft' },
   partitions: { script: './partitions.ts', summary: "A group's balance after a join and an exit" },
   count: { script: './count/main.ts', summary: 'Instructions for each lock cycle' },
-  neighbours: { script: './neighbours/main.ts', summary: 'A quiet client beside a careless one' },
   scheduler: {
     script: './scheduler/main.ts',
     summary: "A lone client's pipeline, and a quiet client's longest wait in a new cluster",
   },
   bulk: { script: './bulk/main.ts', summary: 'Large reads, deletions and MULTIs, beside Redis' },
-  import: { script: './zookeeper-import.ts', summary: 'An import from ZooKeeper' },
   move: {
     script: './etcd-move.ts',
     summary: "The pause of a move from etcd, beside etcd's restart",
   },
-  'cut-over': { script: './redis-cut-over.ts', summary: 'Forwarding to Redis, and the cut-over' },
-  restore: { script: './restore.ts', summary: 'A restore from a backup' },
   sizing: { script: './sizing.ts', summary: 'Memory and disk for keys, locks and connections' },
   history: { script: './history.ts', summary: 'Queries of a large lock history' },
-  console: { script: './console.ts', summary: 'What an open console costs its member' },
-  'script-loops': { script: '../stalls/script-loops.ts', summary: 'Stalls by infinite Lua loops' },
-  'costly-requests': {
-    script: '../stalls/costly-requests.ts',
-    summary: 'Stalls by Redis requests at the limits',
-  },
-  charges: {
-    script: '../stalls/charges.ts',
-    summary: 'Processor time for each step of the budget',
-  },
   targets: { script: './targets.ts', summary: 'Timed test scenarios, each against its target' },
 };
 
@@ -75,7 +56,13 @@ if (name === 'list') console.log(LIST);
 else if (Object.hasOwn(BENCHMARKS, name)) {
   const { script, preset = [] } = BENCHMARKS[name]!;
   process.argv.push(...preset, ...args);
-  await import(script);
+  // Exiting ends the servers, which a signal alone would leave running.
+  for (const signal of ['SIGINT', 'SIGTERM']) process.once(signal, () => process.exit(1));
+  await import(script).catch(({ message }: Error) => {
+    console.error(`bench: ${message}`);
+    process.exitCode = 1;
+  });
+  process.exit();
 } else {
   console.error(`bench: no benchmark is named ${JSON.stringify(name)}\n\n${LIST}`);
   process.exitCode = 1;

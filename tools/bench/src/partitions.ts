@@ -4,8 +4,8 @@ import { parseArgs } from 'node:util';
 import { Connection } from '../../../packages/client/src/connection/connection.ts';
 import { type Client, connect, type Hold } from '../../../packages/client/src/index.ts';
 import { FailoverStream } from '../../../packages/client/src/streams/failover-stream.ts';
-import { startLockstep } from './processes.ts';
 import { printRuntime } from './runtime.ts';
+import { startLockstep } from './sides.ts';
 
 const INSTANCES = 20;
 const TURNS = 5;
@@ -106,9 +106,9 @@ async function measure(addresses: readonly string[], partitions: number): Promis
 }
 
 printRuntime();
-const servers = await startLockstep(24_900, []);
+const servers = await startLockstep();
 try {
-  const addresses = servers.etcd.map((port) => `127.0.0.1:${port}`);
+  const addresses = (await servers.ports('etcd')).map((port) => `127.0.0.1:${port}`);
   for (const count of values.partitions.split(',')) await measure(addresses, Number(count));
 } finally {
   await servers.stop();

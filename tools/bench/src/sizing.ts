@@ -6,14 +6,14 @@ import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { parseArgs } from 'node:util';
 import { connect } from '@lockstep/client';
+import type { Cluster, MemberPorts } from '../../../test/support/cluster.ts';
 import { RawClient } from '../../../test/support/redis.ts';
 import { body, Op, ZooKeeper } from '../../../test/support/zookeeper.ts';
 import { countOf, text } from './options.ts';
-import { LOCKSTEP, ServerGroup, waitForPort } from './processes.ts';
 import { askRedis, askZooKeeper } from './requests.ts';
 import { printRuntime } from './runtime.ts';
+import { startLockstep } from './sides.ts';
 
-const PORTS = { peer: 22_400, etcd: 22_401, zookeeper: 22_402, redis: 22_403, admin: 22_404 };
 const BATCH = 100;
 /** Lets the checkpoint take the last changes. */
 const SETTLE_MS = 5000;
@@ -26,6 +26,8 @@ const connections = countOf('connections', values.connections, 1, 9000);
 
 const nameOf = (n: number): string => `item-${String(n).padStart(15, '0')}`;
 
+/** Of the present row's member. */
+let ports: MemberPorts;
 const opened: { close(): unknown }[] = [];
 async function kept<T extends { close(): unknown }>(opening: Promise<T>): Promise<T> {
   const client = await opening;
@@ -33,9 +35,9 @@ async function kept<T extends { close(): unknown }>(opening: Promise<T>): Promis
   return client;
 }
 const etcd = () =>
-  kept(connect({ endpoints: `127.0.0.1:${PORTS.etcd}`, timeout: 60_000, grace: 0 }));
-const redis = () => kept(RawClient.open(PORTS.redis));
-const zookeeper = () => kept(ZooKeeper.open(PORTS.zookeeper, 40_000));
+  kept(connect({ endpoints: `127.0.0.1:${ports.etcd}`, timeout: 60_000, grace: 0 }));
+const redis = () => kept(RawClient.open(ports.redis));
+const zookeeper = () => kept(ZooKeeper.open(ports.zookeeper, 40_000));
 
 type Load = (count: number) => Promise<void>;
 
@@ -69,11 +71,11 @@ const CONNECTIONS: Readonly<Record<string, Load>> = {
   'Node.js clients': load(nothing, etcd),
 };
 
-async function usageOf({ pids, directory }: ServerGroup) {
+async function usageOf({ members, directory }: Cluster) {
   await sleep(SETTLE_MS);
-  const status = await (await fetch(`http://127.0.0.1:${PORTS.admin}/status`)).json();
-  const peak = /VmHWM:\s*(\d+)/.exec(readFileSync(`/proc/${pids[0]}/status`, 'utf8'))![1];
-  const checkpoints = join(directory, 'data', 'images');
+  const status = await (await fetch(`http://127.0.0.1:${ports.admin}/status`)).json();
+  const peak = /VmHWM:\s*(\d+)/.exec(readFileSync(`/proc/${members[0]!.pid}/status`, 'utf8'))![1];
+  const checkpoints = join(directory, 'n1', 'images');
   const sizes = readdirSync(checkpoints, { recursive: true, encoding: 'utf8' }).map(
     (file) => (statSync(join(checkpoints, file), { throwIfNoEntry: false })?.blocks ?? 0) * 512,
   );
@@ -85,22 +87,19 @@ async function usageOf({ pids, directory }: ServerGroup) {
 }
 
 async function printRow(name: string, count: number, fill: Load): Promise<void> {
-  const group = new ServerGroup();
-  const flags = Object.entries(PORTS).map(([port, at]) => `--listen-${port}=127.0.0.1:${at}`);
-  const data = `--data-dir=${join(group.directory, 'data')}`;
   // The heap of a machine with 1 GiB.
-  group.start(process.execPath, ['--max-old-space-size=768', LOCKSTEP, 'serve', data, ...flags]);
+  const { cluster } = await startLockstep({ members: 1, nodeArgs: ['--max-old-space-size=768'] });
+  ({ ports } = cluster.members[0]!);
   try {
-    await waitForPort(PORTS.redis);
-    const before = await usageOf(group);
+    const before = await usageOf(cluster);
     await fill(count);
-    const after = await usageOf(group);
+    const after = await usageOf(cluster);
     const each = (['data', 'peak', 'disk'] as const).map((of) => (after[of] - before[of]) / count);
     const cells = [...each, after.peak / MIB].map((cell) => Math.round(cell).toLocaleString('en'));
     console.log(`| ${count.toLocaleString('en')} ${name} | ${cells.join(' | ')} |`);
   } finally {
     while (opened.length > 0) await Promise.all(opened.splice(-BATCH).map((one) => one.close()));
-    await group.stop();
+    await cluster.stop();
   }
 }
 

@@ -1,15 +1,15 @@
 // Large Redis requests beside one Redis that syncs every write. Each row has new servers.
 import { parseArgs } from 'node:util';
+import { MAIN } from '../../../../test/support/cluster.ts';
 import { residentMebibytes } from '../../../../test/support/process-figures.ts';
 import { RawClient } from '../../../../test/support/redis.ts';
 import { encodeBatch, expectBatch } from '../../../../test/support/redis-batch.ts';
 import { pass } from '../../../../test/support/until.ts';
-import { type Side, startBaseline, startLockstepSide } from '../headline/sides.ts';
 import { line } from '../headline/table.ts';
 import { countOf, existingPath, text, wordsOf } from '../options.ts';
-import { LOCKSTEP } from '../processes.ts';
 import { askRedis, expectReply, RELEASE } from '../requests.ts';
 import { printRuntime } from '../runtime.ts';
+import { BASELINES, mainThreadsMs, pidsOf, type Side, startLockstep } from '../sides.ts';
 import { type BulkRow, ROWS } from './rows.ts';
 
 const LOCK_PAUSE_MS = 5;
@@ -23,7 +23,6 @@ const USAGE = `npm run bench -- bulk [options]
   --main FILE       another build's apps/lockstep/dist/main.js
   --node-args=ARGS  for the members, such as --cpu-prof
   --flags=FLAGS     for the members, such as --request-timeout
-  --port N          the first of 31 ports
 `;
 
 interface Turn {
@@ -36,7 +35,7 @@ interface Turn {
 
 const median = (turns: readonly Turn[], figure: keyof Turn): number =>
   turns.map((turn) => turn[figure]).sort((a, b) => a - b)[turns.length >> 1]!;
-const residentOf = ({ group }: Side): number => Math.max(...group.pids.map(residentMebibytes));
+const residentOf = (side: Side): number => Math.max(...pidsOf(side).map(residentMebibytes));
 
 /** Takes and releases a lock until `isOver`. Returns the longest wait for one request. */
 async function longestLockWait(port: number, isOver: () => boolean): Promise<number> {
@@ -60,8 +59,8 @@ async function takeTurn(side: Side, row: BulkRow, isFirst: boolean): Promise<Tur
   const [leader = 0, follower = leader] = await side.ports('redis');
   const batch = encodeBatch(row.timed);
   if (isFirst || !row.onlyReads) await expectBatch(leader, encodeBatch(row.before));
-  if (side.mainThreadsMs) await pass(SETTLE_MS);
-  const cpuBefore = side.mainThreadsMs?.() ?? [];
+  if (side.cluster) await pass(SETTLE_MS);
+  const cpuBefore = mainThreadsMs(side);
   const startMs = performance.now();
   let ms = 0;
   const [lockWaitMs] = await Promise.all([
@@ -70,7 +69,7 @@ async function takeTurn(side: Side, row: BulkRow, isFirst: boolean): Promise<Tur
       ms = performance.now() - startMs;
     }),
   ]);
-  const cpu = side.mainThreadsMs?.().map((after, i) => after - cpuBefore[i]!) ?? [];
+  const cpu = mainThreadsMs(side).map((after, i) => after - cpuBefore[i]!);
   return { ms, lockWaitMs, cpuMs: Math.max(0, ...cpu), residentMiB: residentOf(side) };
 }
 
@@ -96,10 +95,9 @@ async function bench(): Promise<void> {
       rows: text(Object.keys(ROWS).join()),
       items: text('10000,100000'),
       turns: text('3'),
-      main: text(LOCKSTEP),
+      main: text(MAIN),
       'node-args': text(''),
       flags: text(''),
-      port: text(`${19_000 + (process.pid % 75) * 40}`),
       help: { type: 'boolean' },
     },
   });
@@ -109,19 +107,14 @@ async function bench(): Promise<void> {
   if (unknown !== undefined) throw new Error(`--rows: no row is named '${unknown}'\n${USAGE}`);
   const sizes = values.items.split(',').map((word) => countOf('items', word, 1, 1_000_000));
   const turns = countOf('turns', values.turns, 1, 100);
-  const port = countOf('port', values.port, 1024, 32_000);
   const main = existingPath('main', values.main);
   printRuntime();
   console.log(`\n${line(['Request', ...COLUMNS])}\n${line(['---', ...COLUMNS.map(() => '---:')])}`);
   for (const [id, items] of ids.flatMap((id) => sizes.map((size) => [id, size] as const))) {
     const row = ROWS[id]!(items);
-    const own = await startLockstepSide(
-      port,
-      wordsOf(values['node-args']),
-      wordsOf(values.flags),
-      main,
-    );
-    const redis = await startBaseline('redis', port + 30);
+    const [nodeArgs, flags] = [wordsOf(values['node-args']), wordsOf(values.flags)];
+    const own = await startLockstep({ main, nodeArgs, flags });
+    const redis = await BASELINES.redis();
     const cells = await measure(own, redis, row, turns).catch(({ message }: Error) => {
       process.exitCode = 1;
       return [`failed: ${message}`];
@@ -131,10 +124,4 @@ async function bench(): Promise<void> {
   }
 }
 
-// Exiting ends the servers, which a signal alone would leave running.
-for (const signal of ['SIGINT', 'SIGTERM']) process.once(signal, () => process.exit(1));
-await bench().catch(({ message }: Error) => {
-  console.error(`bench: ${message}`);
-  process.exitCode = 1;
-});
-process.exit();
+await bench();

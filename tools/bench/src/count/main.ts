@@ -61,7 +61,6 @@ const USAGE = `Usage: npm run bench -- count [options]
   --scale N           multiplies the number of cycles (1)
   --short             a fifth of the cycles, except in the rows with 100 clients
   --node "WORDS"      run the members with this command, such as a profiler, and count only bytes
-  --port N            the first of 30 ports (26000)
 `;
 
 const cell = (value: number | undefined): string =>
@@ -145,9 +144,4 @@ async function main(): Promise<void> {
   if (misses.length > 0) throw new Error(`the ratio exceeds ${ratioMax} in ${misses.join(', ')}`);
 }
 
-try {
-  await main();
-} catch (error) {
-  console.error(`bench: ${(error as Error).message}`);
-  process.exitCode = 1;
-}
+await main();

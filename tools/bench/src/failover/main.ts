@@ -1,16 +1,15 @@
 // The longest pause in writes when the leader fails. Three clusters stay up and take turns.
 import { parseArgs } from 'node:util';
-import { startBaseline, startLockstepSide } from '../headline/sides.ts';
 import { format, line, median } from '../headline/table.ts';
 import { countOf, existingPath, text } from '../options.ts';
 import { printRuntime } from '../runtime.ts';
+import { BASELINES, startLockstep } from '../sides.ts';
 import { type Cluster, type Pause, runTrial, warmUp } from './trial.ts';
 import { INTERVAL_MS } from './writers.ts';
 
 const USAGE = `npm run bench -- failover [options]
   --trials N      for each signal and cluster (default 5)
-  --against FILE  another build's apps/lockstep/dist/main.js, instead of etcd and ZooKeeper
-  --port N        the first of 300 ports on loopback (default 25000)`;
+  --against FILE  another build's apps/lockstep/dist/main.js, instead of etcd and ZooKeeper`;
 
 const SIGNALS = ['SIGTERM', 'SIGKILL', 'SIGSTOP'] as const;
 const COLUMNS = [
@@ -24,24 +23,18 @@ const COLUMNS = [
 
 type Sample = Pause & { readonly server: string; readonly signal: string };
 
-async function measure(trials: number, port: number, against?: string): Promise<Sample[]> {
+async function measure(trials: number, against?: string): Promise<Sample[]> {
   const clusters: Cluster[] = [];
   const samples: Sample[] = [];
   try {
     if (against === undefined) {
-      clusters.push({ side: await startBaseline('etcd', port + 100), protocols: ['etcd'] });
-      clusters.push({
-        side: await startBaseline('zookeeper', port + 200),
-        protocols: ['zookeeper'],
-      });
+      clusters.push({ side: await BASELINES.etcd(), protocols: ['etcd'] });
+      clusters.push({ side: await BASELINES.zookeeper(), protocols: ['zookeeper'] });
     } else {
-      const side = {
-        ...(await startLockstepSide(port + 100, [], [], against)),
-        name: 'other build',
-      };
+      const side = { ...(await startLockstep({ main: against })), name: 'other build' };
       clusters.push({ side, protocols: ['etcd', 'zookeeper'] });
     }
-    clusters.push({ side: await startLockstepSide(port, []), protocols: ['etcd', 'zookeeper'] });
+    clusters.push({ side: await startLockstep(), protocols: ['etcd', 'zookeeper'] });
     for (const cluster of clusters) await warmUp(cluster);
     for (let trial = 1; trial <= trials; trial++) {
       for (const signal of SIGNALS) {
@@ -84,27 +77,17 @@ function printTable(samples: readonly Sample[]): void {
   }
 }
 
-// Exiting ends the servers, which a signal alone would leave running.
-for (const signal of ['SIGINT', 'SIGTERM']) process.once(signal, () => process.exit(1));
-try {
-  const { values } = parseArgs({
-    options: {
-      trials: text('5'),
-      port: text('25000'),
-      against: { type: 'string' },
-      help: { type: 'boolean' },
-    },
-  });
-  if (values.help) console.log(USAGE);
-  else {
-    const trials = countOf('trials', values.trials, 1, 1000);
-    const port = countOf('port', values.port, 1, 65_000);
-    const against = values.against && existingPath('against', values.against);
-    printRuntime();
-    printTable(await measure(trials, port, against || undefined));
-  }
-} catch (error) {
-  console.error(`bench: ${(error as Error).message}`);
-  process.exitCode = 1;
+const { values } = parseArgs({
+  options: {
+    trials: text('5'),
+    against: { type: 'string' },
+    help: { type: 'boolean' },
+  },
+});
+if (values.help) console.log(USAGE);
+else {
+  const trials = countOf('trials', values.trials, 1, 1000);
+  const against = values.against && existingPath('against', values.against);
+  printRuntime();
+  printTable(await measure(trials, against || undefined));
 }
-process.exit();

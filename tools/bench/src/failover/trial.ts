@@ -1,8 +1,8 @@
 // One failure of a leader, after which the cluster has three working members again.
-import { longestGapMs } from '../../../../test/chaos/commit-gap.ts';
+import { longestGapMs } from '../../../../test/chaos/load.ts';
+import { accepts } from '../../../../test/support/launcher.ts';
 import { pass, until } from '../../../../test/support/until.ts';
-import type { Side } from '../headline/sides.ts';
-import { waitForPort } from '../processes.ts';
+import type { Side } from '../sides.ts';
 import { Writer, type WriterProtocol } from './writers.ts';
 
 /** How long writes are watched before the signal, and after they have resumed. */
@@ -51,8 +51,7 @@ export async function runTrial(
   const { side, protocols } = cluster;
   const ports = await side.ports(protocols[0]);
   const leaderPort = ports[0]!;
-  // Members were started in the order of their ports.
-  const leader = ports.filter((port) => port < leaderPort).length;
+  const leader = side.processes[await side.leader()]!;
   const writers = await Promise.all(
     protocols.map(async (each) => new Writer(each, (await side.ports(each))[1 + follower]!)),
   );
@@ -63,15 +62,17 @@ export async function runTrial(
     throw new Error(`the leader of ${side.name} changed before ${signal}; use a quieter machine`);
   }
   const signalMs = performance.now();
-  await side.group.signal(leader, signal);
+  if (signal === 'SIGSTOP') leader.signal(signal);
+  else await leader.halt(signal);
   await served(side, writers);
   await pass(WATCHED_MS);
   await served(side, writers);
   const endMs = performance.now();
   for (const writer of writers) writer.stop();
 
-  await side.group.restart(leader);
-  await waitForPort(leaderPort);
+  await leader.halt('SIGKILL');
+  leader.start();
+  await until(() => accepts(leaderPort), PATIENCE_MS);
   await writeThrough(cluster, [leaderPort], 0);
   return writers.map((writer, index) => ({
     protocol: protocols[index]!,

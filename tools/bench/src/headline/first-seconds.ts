@@ -1,7 +1,8 @@
 // Clients reconnect in crowds after a start, while V8 has not yet optimized the member's code.
+
+import { startLockstep } from '../sides.ts';
 import { startGenerator } from './generator.ts';
 import type { Row } from './rows.ts';
-import { startLockstepSide } from './sides.ts';
 import type { Pair, Result } from './table.ts';
 
 const MEASURED_MS = 5000;
@@ -9,8 +10,6 @@ const MEASURED_MS = 5000;
 export interface FirstSecondsOptions {
   readonly restarts: number;
   readonly warmUpMs: number;
-  readonly valueBytes: number;
-  readonly port: number;
   readonly nodeArgs: readonly string[];
   readonly flags: readonly string[];
 }
@@ -18,13 +17,13 @@ export interface FirstSecondsOptions {
 /** Each pair is one new cluster: its first seconds under load, and as many after the warm-up. */
 export async function measureFirstSeconds(
   row: Row,
-  { restarts, warmUpMs, valueBytes, port, nodeArgs, flags }: FirstSecondsOptions,
+  { restarts, warmUpMs, nodeArgs, flags }: FirstSecondsOptions,
 ): Promise<Result> {
   const pairs: Pair[] = [];
   while (pairs.length < restarts) {
-    const side = await startLockstepSide(port, nodeArgs, flags);
+    const side = await startLockstep({ nodeArgs, flags });
     try {
-      const generator = await startGenerator(side, { ...row, valueBytes });
+      const generator = await startGenerator(side, row);
       const first = await generator.turn(MEASURED_MS);
       await generator.turn(warmUpMs);
       pairs.push([first, await generator.turn(MEASURED_MS)]);

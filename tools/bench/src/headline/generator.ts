@@ -1,15 +1,11 @@
 import { spawn } from 'node:child_process';
 import { createInterface } from 'node:readline';
+import { cpuMs, mainThreadsMs, type Side } from '../sides.ts';
 import { PROGRAM } from './program.ts';
 import { type Clients, PROTOCOL_OF } from './rows.ts';
-import type { Side } from './sides.ts';
 
 const SETTLE_MS = 100;
 const NODE_CLIENTS = [process.execPath, `${import.meta.dirname}/node-clients.js`];
-
-export interface Load extends Clients {
-  readonly valueBytes: number;
-}
 
 export interface Turn {
   readonly perSecond: number;
@@ -27,42 +23,36 @@ export interface Generator {
   close(): Promise<void>;
 }
 
-export async function startGenerator(
-  side: Omit<Side, 'group' | 'stop'>,
-  load: Load,
-): Promise<Generator> {
+export async function startGenerator(side: Side, load: Clients): Promise<Generator> {
   const protocol = PROTOCOL_OF[load.workload];
   const ports = await side.ports(protocol);
   const spread = ports.map((port) => `127.0.0.1:${port}`);
   const addresses = {
     leader: spread.slice(0, 1),
     follower: spread.slice(-1),
-    followers: spread.slice(1),
     spread,
     all: [spread.join()],
   }[load.members];
-  const args = [load.workload, String(load.clients), String(load.valueBytes), ...addresses];
-  const env = { ...process.env, BENCH_SECRET: side.secret ?? '', BENCH_CA: side.ca ?? '' };
+  const args = [load.workload, String(load.clients), ...addresses];
   const [program, ...first] = load.workload.startsWith('node-') ? NODE_CLIENTS : [PROGRAM];
-  const child = spawn(program!, [...first, ...args], { env, stdio: ['pipe', 'pipe', 'inherit'] });
+  const child = spawn(program!, [...first, ...args], { stdio: ['pipe', 'pipe', 'inherit'] });
   const lines = createInterface({ input: child.stdout })[Symbol.asyncIterator]();
   const read = async (): Promise<string> => {
     const { done, value } = await lines.next();
     if (done) throw new Error(`the ${load.workload} clients of ${side.name} failed`);
     return value;
   };
-  const threadsMs = (): number[] => side.mainThreadsMs?.() ?? [Number.NaN];
   await read();
   return {
     async turn(ms) {
-      const [before, threadsBefore] = [side.cpuMs(), threadsMs()];
+      const [before, threadsBefore] = [cpuMs(side), mainThreadsMs(side)];
       child.stdin.write(`${SETTLE_MS} ${Math.ceil(ms)}\n`);
       const result = JSON.parse(await read()) as Turn & { operations: number };
       const micros = (usedMs: number): number => (usedMs * 1000) / result.operations;
-      const busiestMs = Math.max(...threadsMs().map((now, i) => now - threadsBefore[i]!));
+      const busiestMs = Math.max(...mainThreadsMs(side).map((now, i) => now - threadsBefore[i]!));
       return {
         ...result,
-        cpuMicros: micros(side.cpuMs() - before),
+        cpuMicros: micros(cpuMs(side) - before),
         threadMicros: micros(busiestMs),
       };
     },

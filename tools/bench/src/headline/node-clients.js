@@ -3,17 +3,16 @@ import { createInterface } from 'node:readline';
 import { connect } from '@lockstep/client';
 import { Redis } from 'ioredis';
 
-const [workload = '', callers, , address = ''] = process.argv.slice(2);
-const secret = process.env.BENCH_SECRET || undefined;
+const [workload = '', callers, address = ''] = process.argv.slice(2);
 
 /** @type {() => Promise<(name: string, caller: number) => Promise<unknown>>} */
 async function open() {
   if (workload.startsWith('node-client')) {
-    const client = await connect({ endpoints: address, secret });
+    const client = await connect({ endpoints: address });
     return (name) => client.withLock(name, () => undefined);
   }
   // A waiting `BLOCK` holds up its connection, so each caller has its own.
-  const dial = () => new Redis(`redis://${address}`, secret ? { password: secret } : {});
+  const dial = () => new Redis(`redis://${address}`);
   const connections = Array.from({ length: Number(callers) }, dial);
   await Promise.all(connections.map((redis) => redis.ping()));
   return async (name, caller) => {

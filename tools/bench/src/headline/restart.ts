@@ -3,15 +3,11 @@
 import { execFile, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
-import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { promisify } from 'node:util';
-import type { Launch, Server } from '../../../../test/support/launcher.ts';
-import { etcd } from '../../../../test/support/originals.ts';
-import { LOCKSTEP, ServerGroup, standaloneZooKeeper, waitForPort } from '../processes.ts';
+import { BASELINES, type Process, type Side, startLockstep } from '../sides.ts';
 import { PROGRAM } from './program.ts';
 import type { RestartRow } from './rows.ts';
-import { etcdProgram } from './sides.ts';
 import type { Cost } from './table.ts';
 
 /** Memory is read this long after the last key was served. */
@@ -27,47 +23,15 @@ export interface RestartOptions {
   readonly againstFlags: readonly string[];
 }
 
-interface Side {
-  readonly group: ServerGroup;
-  readonly server: Server;
-  readonly port: number;
+interface Filled {
+  readonly server: Process;
+  /** The arguments of the Go program: the protocol, the number of keys and the address. */
+  readonly data: readonly string[];
 }
 
 interface Restart {
   readonly seconds: number;
   readonly residentMiB: number;
-}
-
-type Protocol = RestartRow['protocol'];
-
-function sideOf(port: number, launch: Launch): Side {
-  const group = new ServerGroup();
-  return { group, server: group.add(launch), port };
-}
-
-/** `program` is main.js, after any options of Node.js. */
-function lockstep(
-  protocol: Protocol,
-  base: number,
-  program: string[],
-  flags: readonly string[],
-): Side {
-  const offsets = { peer: 0, etcd: 1, zookeeper: 2, redis: 3, admin: 4 };
-  const listeners = Object.entries(offsets).flatMap(([name, offset]) => [
-    `--listen-${name}`,
-    `127.0.0.1:${base + offset}`,
-  ]);
-  const args = [...program, 'serve', ...listeners, '--log-level', 'warn', ...flags];
-  const command = [process.execPath, ...args, '--data-dir'];
-  return sideOf(base + offsets[protocol], (home) => ({
-    command: [...command, join(home, 'data')],
-  }));
-}
-
-function baseline(protocol: Protocol, port: number): Side {
-  if (protocol === 'zookeeper') return sideOf(port, standaloneZooKeeper(port));
-  const [client, peer] = [`http://127.0.0.1:${port}`, `http://127.0.0.1:${port + 1}`];
-  return sideOf(port, etcd({ program: etcdProgram(), client, peer, flags: ['--log-level=error'] }));
 }
 
 /** NaN on systems other than Linux. */
@@ -76,52 +40,51 @@ function residentMiB(pid: number | undefined): number {
   return Number(/VmRSS:\s*(\d+)/.exec(readFileSync(`/proc/${pid}/status`, 'utf8'))?.[1]) / 1024;
 }
 
-async function fill({ group, server, port }: Side, data: string[]): Promise<void> {
-  server.start();
-  await waitForPort(port);
-  await promisify(execFile)(PROGRAM, ['fill', ...data, `127.0.0.1:${port}`]);
-  await group.halt();
+async function fill(side: Side, protocol: RestartRow['protocol'], keys: number): Promise<Filled> {
+  const data = [protocol, String(keys), `127.0.0.1:${await side.ports(protocol)}`];
+  const server = side.processes[0]!;
+  await promisify(execFile)(PROGRAM, ['fill', ...data]);
+  await server.halt('SIGTERM');
+  // The first restart replays a log whose length depends on the batches of the fill, so it does
+  // not count.
+  await restart({ server, data });
+  return { server, data };
 }
 
-async function restart({ group, server, port }: Side, data: string[]): Promise<Restart> {
-  const reader = spawn(PROGRAM, ['await', ...data, `127.0.0.1:${port}`], {
+async function restart({ server, data }: Filled): Promise<Restart> {
+  const reader = spawn(PROGRAM, ['await', ...data], {
     stdio: ['ignore', 'pipe', 'inherit'],
   });
   const served = once(reader.stdout, 'data').then(() => performance.now());
   const exited = once(reader, 'close');
   const startedAtMs = performance.now();
-  const { pid } = server.start();
+  server.start();
   const [code] = await exited;
-  if (code !== 0) throw new Error(`the server on port ${port} did not serve its last key`);
+  if (code !== 0) throw new Error(`the server at ${data.at(-1)} did not serve its last key`);
   const seconds = ((await served) - startedAtMs) / 1000;
   await sleep(SETTLE_MS);
-  const result = { seconds, residentMiB: residentMiB(pid) };
-  await group.halt();
+  const result = { seconds, residentMiB: residentMiB(server.pid) };
+  await server.halt('SIGTERM');
   return result;
 }
 
-/** The row's restart time and resident memory. `bases` are the first ports of the two sides. */
+/** The row's restart time and resident memory. */
 export async function measureRestarts(
   { protocol, noun }: RestartRow,
-  bases: readonly [number, number],
   { keys, restarts, nodeArgs, flags, against, againstFlags }: RestartOptions,
 ): Promise<Cost[]> {
-  const ours = lockstep(protocol, bases[0], [...nodeArgs, LOCKSTEP], flags);
+  const ours = await startLockstep({ members: 1, nodeArgs, flags });
   const other =
     against === undefined
-      ? baseline(protocol, bases[1])
-      : lockstep(protocol, bases[1], [against], againstFlags);
-  const data = [protocol, String(keys)];
+      ? await BASELINES[protocol](1)
+      : await startLockstep({ members: 1, main: against, flags: againstFlags });
   const pairs: (readonly [Restart, Restart])[] = [];
   try {
-    // The first restart replays a log whose length depends on the batches of the fill, so it does
-    // not count. Nothing is measured yet, so both sides may run at once.
-    await Promise.all([ours, other].map((one) => fill(one, data).then(() => restart(one, data))));
-    while (pairs.length < restarts) {
-      pairs.push([await restart(ours, data), await restart(other, data)]);
-    }
+    // Nothing is measured yet, so both sides may run at once.
+    const both = await Promise.all([fill(ours, protocol, keys), fill(other, protocol, keys)]);
+    while (pairs.length < restarts) pairs.push([await restart(both[0]), await restart(both[1])]);
   } finally {
-    await Promise.all([ours.group.stop(), other.group.stop()]);
+    await Promise.all([ours.stop(), other.stop()]);
   }
   const cost = (what: string, unit: Cost['unit'], figure: keyof Restart): Cost => ({
     title: `${keys.toLocaleString('en-US')} ${noun}: ${what}`,

@@ -1,26 +1,15 @@
 export type Protocol = 'etcd' | 'zookeeper' | 'redis' | 'consul';
-export type Baseline = Protocol | 'floor' | 'same-cluster';
+export type Baseline = Exclude<Protocol, 'consul'> | 'same-cluster';
 /** `spread`: each client has one of the members. `all`: each has the addresses of all. */
-export type Members = 'leader' | 'follower' | 'followers' | 'spread' | 'all';
-export type NetworkName = 'loopback' | 'zones' | 'tls';
+export type Members = 'leader' | 'follower' | 'spread' | 'all';
 
 /** The workloads of the Go program in clients/, and those of node-clients.js. */
 export const PROTOCOL_OF = {
-  'etcd-put': 'etcd',
-  'etcd-get': 'etcd',
-  'etcd-keep-alive': 'etcd',
   'etcd-mutex': 'etcd',
   'etcd-own-mutex': 'etcd',
-  'zookeeper-set': 'zookeeper',
-  'zookeeper-create': 'zookeeper',
   'zookeeper-lock': 'zookeeper',
   'zookeeper-own-lock': 'zookeeper',
-  'redis-set': 'redis',
   'redis-lock': 'redis',
-  'lock-acquire': 'redis',
-  'consul-put': 'consul',
-  'consul-read': 'consul',
-  'consul-lock': 'consul',
   'node-client-lock': 'etcd',
   'node-client-own-lock': 'etcd',
   'node-ioredis-lock': 'redis',
@@ -41,10 +30,6 @@ export interface Row extends Clients {
   readonly baseline: Baseline;
   /** The baseline's workload, if it does not support the row's. */
   readonly recipe?: Workload;
-  /** Loopback, unless it is given. */
-  readonly network?: NetworkName;
-  /** Other clients that run at the same time, and get a line of their own. */
-  readonly beside?: Clients & { readonly title: string };
 }
 
 export interface RestartRow {
@@ -65,44 +50,9 @@ function single(id: string, title: string, workload: Workload, members: Members)
   return { ...names, workload, clients: 1, members, baseline: PROTOCOL_OF[workload] };
 }
 
-function acquire(recipe: Workload, name: string): Row {
-  const baseline = PROTOCOL_OF[recipe];
-  const title = `LOCK ACQUIRE against ${name}`;
-  return { ...many(`acquire-${baseline}`, title, 'lock-acquire', 50), baseline, recipe };
-}
-
 function contended(id: string, title: string, workload: Workload): Row {
   return { ...many(id, title, workload, 50), title: `${title}, 50 on one lock` };
 }
-
-function over(network: 'zones' | 'tls', row: Row): Row {
-  const title = `${network === 'tls' ? 'TLS' : 'Zones'}: ${row.title}`;
-  return { ...row, network, id: `${network}-${row.id}`, title };
-}
-
-/** Linearizable reads at the followers, while other clients write at all members. */
-function mixed(network: 'zones' | 'loopback', readers: number, writers: number): Row {
-  const label = network === 'zones' ? 'Zones: ' : '';
-  return {
-    ...many('', '', 'etcd-get', readers),
-    id: `mixed-${network}`,
-    title: `${label}etcd get, ${readers} at followers beside ${writers} writers`,
-    members: 'followers',
-    network,
-    beside: {
-      title: `${label}etcd put, ${writers} clients beside ${readers} readers`,
-      workload: 'etcd-put',
-      clients: writers,
-      members: 'spread',
-    },
-  };
-}
-
-const consulRows = (workload: Workload, title: string): Row[] => [
-  single(workload, title, workload, 'leader'),
-  single(workload, title, workload, 'follower'),
-  many(workload, title, workload, 100),
-];
 
 /** `withLock` against `LOCK ACQUIRE` and `LOCK RELEASE` through ioredis. */
 function nodeClient(id: string, title: string, locks: 'lock' | 'own-lock', clients: number): Row {
@@ -111,14 +61,7 @@ function nodeClient(id: string, title: string, locks: 'lock' | 'own-lock', clien
   return { ...names, ...loads, clients, members: 'leader', baseline: 'same-cluster' };
 }
 
-/** Creates come last in their group, because their nodes stay in memory. */
 export const ROWS: readonly Row[] = [
-  over('zones', many('etcd-put', 'etcd put', 'etcd-put', 3)),
-  over('zones', many('etcd-lock', 'etcd Mutex', 'etcd-own-mutex', 3)),
-  over('zones', contended('etcd-lock', 'etcd Mutex', 'etcd-mutex')),
-  mixed('zones', 4, 3),
-  over('zones', many('zookeeper-lock', 'ZooKeeper lock', 'zookeeper-own-lock', 3)),
-  over('zones', contended('zookeeper-lock', 'ZooKeeper lock', 'zookeeper-lock')),
   single('etcd-lock', 'etcd Mutex', 'etcd-mutex', 'leader'),
   single('etcd-lock', 'etcd Mutex', 'etcd-mutex', 'follower'),
   {
@@ -127,26 +70,13 @@ export const ROWS: readonly Row[] = [
   },
   many('etcd-lock', 'etcd Mutex', 'etcd-own-mutex', 100),
   contended('etcd-lock', 'etcd Mutex', 'etcd-mutex'),
-  acquire('etcd-mutex', 'etcd Mutex'),
-  many('etcd-put', 'etcd put', 'etcd-put', 100),
-  mixed('loopback', 20, 10),
-  single('etcd-keep-alive', 'etcd keep-alive', 'etcd-keep-alive', 'leader'),
   single('zookeeper-lock', 'ZooKeeper lock', 'zookeeper-lock', 'leader'),
   single('zookeeper-lock', 'ZooKeeper lock', 'zookeeper-lock', 'follower'),
   many('zookeeper-lock', 'ZooKeeper lock', 'zookeeper-own-lock', 100),
   contended('zookeeper-lock', 'ZooKeeper lock', 'zookeeper-lock'),
-  acquire('zookeeper-lock', 'ZooKeeper lock'),
-  many('zookeeper-set', 'ZooKeeper set', 'zookeeper-set', 100),
-  many('zookeeper-create', 'ZooKeeper create', 'zookeeper-create', 100),
   single('redis-lock', 'Redis lock', 'redis-lock', 'leader'),
   single('redis-lock', 'Redis lock', 'redis-lock', 'follower'),
   many('redis-lock', 'Redis lock', 'redis-lock', 500),
-  { ...single('floor', 'SET against the floor', 'redis-set', 'leader'), baseline: 'floor' },
-  over('tls', contended('etcd-lock', 'etcd Mutex', 'etcd-mutex')),
-  over('tls', many('etcd-put', 'etcd put', 'etcd-put', 100)),
-  ...consulRows('consul-put', 'Consul put'),
-  ...consulRows('consul-read', 'Consul consistent read'),
-  ...consulRows('consul-lock', 'Consul acquire and release'),
   nodeClient('own-50', '50 callers', 'own-lock', 50),
   nodeClient('shared-50', '50 callers on one lock', 'lock', 50),
   nodeClient('1', '1 caller', 'lock', 1),
@@ -154,8 +84,6 @@ export const ROWS: readonly Row[] = [
 
 /** A new cluster against itself when it is warm. */
 export const FIRST_SECONDS_ROWS: readonly Row[] = [
-  many('first-seconds-etcd', 'First 5 s: etcd Mutex', 'etcd-own-mutex', 100),
-  many('first-seconds-zookeeper', 'First 5 s: ZooKeeper lock', 'zookeeper-own-lock', 100),
   many('first-seconds-redis', 'First 5 s: Redis lock', 'redis-lock', 500),
 ];
 

@@ -15,7 +15,7 @@ export interface Cost {
   readonly pairs: readonly (readonly [ours: number, baseline: number])[];
 }
 
-export interface Ratio {
+interface Ratio {
   readonly median: number;
   readonly min: number;
   readonly max: number;
@@ -31,11 +31,11 @@ function summarize(ratios: readonly number[]): Ratio {
 }
 
 /** Lockstep's rate divided by the baseline's, pair by pair. */
-export function ratioOf({ pairs }: Result): Ratio {
+function ratioOf({ pairs }: Result): Ratio {
   return summarize(pairs.map(([ours, baseline]) => ours.perSecond / baseline.perSecond));
 }
 
-export function costRatioOf({ pairs }: Cost): Ratio {
+function costRatioOf({ pairs }: Cost): Ratio {
   return summarize(pairs.map(([ours, baseline]) => ours / baseline));
 }
 

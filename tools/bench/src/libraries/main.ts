@@ -1,23 +1,21 @@
 // Our Python, Go or Java client's lock beside another library's, at the leader of one cluster.
 import { execFile } from 'node:child_process';
 import { existsSync } from 'node:fs';
-import { homedir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { parseArgs, promisify } from 'node:util';
+import { TOOLS } from '../../../../test/support/tools.ts';
 import { buildProgram, PROGRAM } from '../headline/program.ts';
-import { startLockstepSide } from '../headline/sides.ts';
 import { format, line, median } from '../headline/table.ts';
 import { countOf, text } from '../options.ts';
 import { printRuntime } from '../runtime.ts';
+import { startLockstep } from '../sides.ts';
 
 const USAGE = `npm run bench -- python|go|java [options]
   --turns N    turns of each client in a row (default 5)
   --seconds N  of each turn (default 2)
-  --warm-up N  seconds for each client before a row (default 5, and 15 for Java)
-  --port N     the first of 100 ports on loopback (default 25000)`;
+  --warm-up N  seconds for each client before a row (default 5, and 15 for Java)`;
 
-const TOOLS = process.env.LOCKSTEP_TOOLS ?? join(homedir(), '.cache/lockstep-tools');
 const here = (path: string): string => fileURLToPath(new URL(path, import.meta.url));
 
 function installed(path: string): string {
@@ -61,10 +59,10 @@ async function measure([file, ...args]: readonly string[]): Promise<string[]> {
   ];
 }
 
-async function bench(language: string, port: number, times: readonly number[]): Promise<void> {
+async function bench(language: string, times: readonly number[]): Promise<void> {
   const program = PROGRAMS[language]!();
   printRuntime();
-  const side = await startLockstepSide(port, []);
+  const side = await startLockstep();
   try {
     console.log(line(['Callers in one process', 'Ratio', 'Range', 'Per second']));
     console.log(line(['---', '---:', '---:', '---:']));
@@ -78,21 +76,13 @@ async function bench(language: string, port: number, times: readonly number[]): 
   }
 }
 
-// Exiting ends the servers, which a signal alone would leave running.
-for (const signal of ['SIGINT', 'SIGTERM']) process.once(signal, () => process.exit(1));
-try {
-  const { values } = parseArgs({
-    options: {
-      ...{ turns: text('5'), seconds: text('2'), 'warm-up': text('5') },
-      ...{ port: text('25000'), language: text('python'), help: { type: 'boolean' } },
-    },
-  });
-  const names = ['turns', 'seconds', 'warm-up'] as const;
-  const times = names.map((name) => countOf(name, values[name], 1, 1000));
-  if (values.help) console.log(USAGE);
-  else await bench(values.language, countOf('port', values.port, 1, 65_000), times);
-} catch (error) {
-  console.error(`bench: ${(error as Error).message}`);
-  process.exitCode = 1;
-}
-process.exit();
+const { values } = parseArgs({
+  options: {
+    ...{ turns: text('5'), seconds: text('2'), 'warm-up': text('5') },
+    ...{ language: text('python'), help: { type: 'boolean' } },
+  },
+});
+const names = ['turns', 'seconds', 'warm-up'] as const;
+const times = names.map((name) => countOf(name, values[name], 1, 1000));
+if (values.help) console.log(USAGE);
+else await bench(values.language, times);

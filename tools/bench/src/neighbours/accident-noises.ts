@@ -5,7 +5,7 @@ import { encode, RawClient } from '../../../../test/support/redis.ts';
 import { body, Op } from '../../../../test/support/zookeeper.ts';
 import { askRedis, askRedisAt, askZooKeeper, expectReply } from '../requests.ts';
 import { ConsulConnection } from './consul-client.ts';
-import { call, callFramed, field, grpcFrame, numberField } from './etcd-client.ts';
+import { call, field, grpcFrame, numberField } from './etcd-client.ts';
 import { putMany } from './etcd-noises.ts';
 import { GrpcConnection } from './grpc-connection.ts';
 import { inSequence, inTurn, type Noise, times } from './noise.ts';
@@ -117,7 +117,7 @@ async function putPods(
     return field(2, field(2, Buffer.concat([field(1, key), field(2, value)])));
   });
   const chunks: Buffer[] = [];
-  await callFramed(connection, KV.txn.path, grpcFrame(Buffer.concat(puts)), (chunk) =>
+  await connection.unary(KV.txn.path, grpcFrame(Buffer.concat(puts)), (chunk) =>
     chunks.push(chunk),
   );
   return KV.txn.response.decode(Buffer.concat(chunks).subarray(5)).header!.revision;
@@ -149,7 +149,7 @@ const controllers: Noise = {
       if (caughtUp !== undefined && message.includes(stamp)) caughtUp();
     });
     const send = inTurn(
-      () => callFramed(connection, KV.range.path, grpcFrame(ALL_PODS)),
+      () => connection.unary(KV.range.path, grpcFrame(ALL_PODS)),
       async () => {
         stamp = Buffer.from(`<${name}:${++updates}>`);
         updated = await putPods(connection, first, PODS_PER_UPDATE, Buffer.concat([stamp, POD]));

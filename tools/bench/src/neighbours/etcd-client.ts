@@ -23,19 +23,6 @@ export function grpcFrame(message: Buffer): Buffer {
   return Buffer.concat([prefix, message]);
 }
 
-/** Sends a framed request, and discards the response unless `taken` is given. */
-export function callFramed(
-  connection: GrpcConnection,
-  path: string,
-  frame: Buffer,
-  taken?: (chunk: Buffer) => void,
-): Promise<void> {
-  return new Promise((resolve, reject) => {
-    if (connection.isClosed) throw new Error('connection closed');
-    connection.unary(path, frame, (error) => (error ? reject(error) : resolve()), taken);
-  });
-}
-
 export async function call<Q, S>(
   connection: GrpcConnection,
   rpc: Rpc<Q, S>,
@@ -43,6 +30,6 @@ export async function call<Q, S>(
 ): Promise<S> {
   const chunks: Buffer[] = [];
   const frame = grpcFrame(encodeMessage(rpc.request, request));
-  await callFramed(connection, rpc.path, frame, (chunk) => chunks.push(chunk));
+  await connection.unary(rpc.path, frame, (chunk) => chunks.push(chunk));
   return rpc.response.decode(Buffer.concat(chunks).subarray(5));
 }

@@ -1,5 +1,5 @@
 import { encodeMessage, etcdApi } from '@lockstep/adapter-etcd';
-import { call, callFramed, field, grpcFrame } from './etcd-client.ts';
+import { call, field, grpcFrame } from './etcd-client.ts';
 import { GrpcConnection } from './grpc-connection.ts';
 import { Countdown, inSequence, type Noise, times } from './noise.ts';
 
@@ -23,7 +23,7 @@ export function putMany(connection: GrpcConnection, prefix: string, lease?: bigi
     const put = putOf(`${prefix}/${i}`, Buffer.from('value'), lease);
     return field(2, field(2, encodeMessage(KV.put.request, put)));
   });
-  return callFramed(connection, KV.txn.path, grpcFrame(Buffer.concat(success)));
+  return connection.unary(KV.txn.path, grpcFrame(Buffer.concat(success)));
 }
 
 const repeating =
@@ -31,7 +31,7 @@ const repeating =
   (port, name) => {
     const connection = new GrpcConnection(port);
     const frame = grpcFrame(message(name));
-    return { send: () => callFramed(connection, path, frame), close: () => connection.close() };
+    return { send: () => connection.unary(path, frame), close: () => connection.close() };
   };
 
 const ranges: Noise = {
@@ -133,7 +133,7 @@ export const ETCD_NOISES: readonly Noise[] = [
     async prepare(port) {
       const connection = new GrpcConnection(port);
       const user = Buffer.concat([field(1, Buffer.from('careless')), field(2, Buffer.from('old'))]);
-      await callFramed(connection, AUTH.userAdd.path, grpcFrame(user));
+      await connection.unary(AUTH.userAdd.path, grpcFrame(user));
       connection.close();
     },
     open: repeating(AUTH.userChangePassword.path, (name) =>

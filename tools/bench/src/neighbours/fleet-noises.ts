@@ -5,7 +5,7 @@ import { RawClient } from '../../../../test/support/redis.ts';
 import { BodyReader, body, Op } from '../../../../test/support/zookeeper.ts';
 import { askRedis, askRedisAt, askZooKeeper, expectReply } from '../requests.ts';
 import { ConsulConnection } from './consul-client.ts';
-import { call, callFramed, field, grpcFrame } from './etcd-client.ts';
+import { call, field, grpcFrame } from './etcd-client.ts';
 import { putMany } from './etcd-noises.ts';
 import { GrpcConnection } from './grpc-connection.ts';
 import { inTurn, type Noise, times } from './noise.ts';
@@ -27,7 +27,7 @@ const etcdWorkers = (path: string, message: (name: string) => Buffer) =>
       const connection = new GrpcConnection(port);
       await call(connection, MAINTENANCE.status, {});
       const frame = grpcFrame(message(name));
-      return { send: () => callFramed(connection, path, frame), close: () => connection.close() };
+      return { send: () => connection.unary(path, frame), close: () => connection.close() };
     },
   }) satisfies Partial<Noise>;
 

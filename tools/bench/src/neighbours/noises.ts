@@ -21,6 +21,7 @@ export const NOISES: readonly Noise[] = [
 export function noisesNamed(name: string): readonly Noise[] {
   const exact = NOISES.filter(({ id }) => id === name);
   const found = exact.length > 0 ? exact : NOISES.filter(({ id }) => id.startsWith(name));
-  if (found.length === 0) throw new Error(`no noise starts with '${name}'; --help lists them`);
+  if (found.length === 0)
+    throw new Error(`no noise starts with '${name}'; use one of: ${NOISES.map(({ id }) => id)}`);
   return found;
 }

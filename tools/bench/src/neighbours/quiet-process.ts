@@ -12,7 +12,6 @@ const OPEN_ATTEMPTS = 100;
 export interface QuietReport {
   readonly protocol: Protocol;
   readonly worstMs: number;
-  readonly p99Ms: number;
   readonly errors: number;
   readonly hasLostLock: boolean;
 }
@@ -20,7 +19,7 @@ export interface QuietReport {
 class QuietClient {
   readonly #protocol: Protocol;
   readonly #holder: Holder;
-  #latenciesMs: number[] = [];
+  #worstMs = 0;
   #errors = 0;
   #hasLostLock = false;
   #renewedAtMs = performance.now();
@@ -41,16 +40,14 @@ class QuietClient {
   }
 
   forgetLatencies(): void {
-    this.#latenciesMs = [];
+    this.#worstMs = 0;
   }
 
   report(): QuietReport {
     const unanswered = this.#sentAtMs === undefined ? [] : [performance.now() - this.#sentAtMs];
-    const sorted = [...this.#latenciesMs, ...unanswered].sort((a, b) => a - b);
     return {
       protocol: this.#protocol,
-      worstMs: sorted.at(-1)!,
-      p99Ms: sorted[Math.ceil(sorted.length * 0.99) - 1]!,
+      worstMs: Math.max(this.#worstMs, ...unanswered),
       errors: this.#errors,
       hasLostLock: this.#hasLostLock || this.#isOverdue,
     };
@@ -69,7 +66,7 @@ class QuietClient {
   async #timed(request: () => Promise<unknown>): Promise<void> {
     this.#sentAtMs = performance.now();
     await request().catch(() => this.#errors++);
-    this.#latenciesMs.push(performance.now() - this.#sentAtMs);
+    this.#worstMs = Math.max(this.#worstMs, performance.now() - this.#sentAtMs);
     this.#sentAtMs = undefined;
   }
 }

@@ -6,7 +6,7 @@ import { body, Op } from '../../../../test/support/zookeeper.ts';
 import type { Protocol } from '../headline/rows.ts';
 import { askRedis, askZooKeeper } from '../requests.ts';
 import { ConsulConnection } from './consul-client.ts';
-import { call, callFramed, field, grpcFrame } from './etcd-client.ts';
+import { call, field, grpcFrame } from './etcd-client.ts';
 import { GrpcConnection } from './grpc-connection.ts';
 import type { Noise, Requester } from './noise.ts';
 import { openAt } from './zookeeper-noises.ts';
@@ -38,7 +38,7 @@ export const REPORT_NOISES: readonly Noise[] = [
   reports('etcd', async (port) => {
     const connection = new GrpcConnection(port);
     await call(connection, etcdApi.MAINTENANCE.status, {});
-    const send = (): Promise<void> => callFramed(connection, etcdApi.KV.put.path, PUT);
+    const send = (): Promise<void> => connection.unary(etcdApi.KV.put.path, PUT);
     return { send, close: () => connection.close() };
   }),
   reports('zookeeper', async (port) => {

@@ -10,8 +10,8 @@ import { parseArgs } from 'node:util';
 import { freePorts } from '../../../../test/support/ports.ts';
 import { until } from '../../../../test/support/until.ts';
 import { countOf, numberOf, text, wordsOf } from '../options.ts';
-import { cpuMsOf } from '../processes.ts';
 import { printRuntime } from '../runtime.ts';
+import { cpuMsOf } from '../sides.ts';
 
 const pathOf = (relative: string): string => fileURLToPath(new URL(relative, import.meta.url));
 const BASELINE = pathOf('../../dist/hashicorp-raft');

@@ -2,10 +2,10 @@
 import { setTimeout } from 'node:timers/promises';
 import { parseArgs } from 'node:util';
 import { buildProgram } from '../headline/program.ts';
-import { type Side, startBaseline, startLockstepSide } from '../headline/sides.ts';
 import { format, line, median } from '../headline/table.ts';
 import { countOf, existingPath, text } from '../options.ts';
 import { printRuntime } from '../runtime.ts';
+import { BASELINES, type Side, startLockstep } from '../sides.ts';
 import { LOCKS_PER_SECOND, type PacedClients, startPacedClients } from './paced-clients.ts';
 import { residentMib, type Usage, usageDuring } from './usage.ts';
 
@@ -15,8 +15,7 @@ const USAGE = `npm run bench -- quiet [options]    (Linux only)
   --turns N       turns of each side with locks (default 4)
   --seconds N     of each turn (default 10)
   --later N       seconds of the same load before the turns are repeated (default 180)
-  --against FILE  also measure another build's apps/lockstep/dist/main.js
-  --port N        the first of 300 ports on loopback (default 25000)`;
+  --against FILE  also measure another build's apps/lockstep/dist/main.js`;
 
 interface Locking {
   readonly turns: Usage[];
@@ -56,7 +55,7 @@ function readOptions() {
   const { values } = parseArgs({
     options: {
       ...{ settle: text('45'), idle: text('30'), turns: text('4'), seconds: text('10') },
-      ...{ later: text('180'), against: text(''), port: text('25000'), help: { type: 'boolean' } },
+      ...{ later: text('180'), against: text(''), help: { type: 'boolean' } },
     },
   });
   if (values.help) return undefined;
@@ -68,7 +67,6 @@ function readOptions() {
     turnMs: 1000 * countOf('seconds', values.seconds, 1, 3600),
     laterMs: 1000 * countOf('later', values.later, 0, 3600),
     against: values.against === '' ? undefined : existingPath('against', values.against),
-    port: countOf('port', values.port, 1, 65_000),
   };
 }
 
@@ -118,27 +116,19 @@ function printTable(all: readonly Figures[]): void {
 }
 
 async function bench(options: Options): Promise<void> {
-  const { port, against } = options;
+  const { against } = options;
   printRuntime();
   buildProgram();
   const sides: Side[] = [];
   try {
-    sides.push(await startLockstepSide(port, []), await startBaseline('etcd', port + 100));
-    if (against !== undefined) sides.push(await startLockstepSide(port + 200, [], [], against));
+    sides.push(await startLockstep(), await BASELINES.etcd());
+    if (against !== undefined) sides.push(await startLockstep({ main: against }));
     printTable(await measure(sides, options));
   } finally {
     await Promise.all(sides.map((side) => side.stop()));
   }
 }
 
-// Exiting ends the servers, which a signal alone would leave running.
-for (const signal of ['SIGINT', 'SIGTERM']) process.once(signal, () => process.exit(1));
-try {
-  const options = readOptions();
-  if (options === undefined) console.log(USAGE);
-  else await bench(options);
-} catch (error) {
-  console.error(`bench: ${(error as Error).message}`);
-  process.exitCode = 1;
-}
-process.exit();
+const options = readOptions();
+if (options === undefined) console.log(USAGE);
+else await bench(options);

@@ -1,7 +1,7 @@
 import { spawn } from 'node:child_process';
 import { createInterface } from 'node:readline';
 import { PROGRAM } from '../headline/program.ts';
-import type { Side } from '../headline/sides.ts';
+import type { Side } from '../sides.ts';
 
 export const LOCKS_PER_SECOND = 20;
 const CLIENTS = 30;

@@ -1,6 +1,6 @@
 // What the processes of a cluster use, as Linux counts it.
 import { readdirSync, readFileSync } from 'node:fs';
-import type { Side } from '../headline/sides.ts';
+import { cpuMs, pidsOf, type Side } from '../sides.ts';
 
 function field(file: string, name: string): number {
   return Number(new RegExp(`^${name}:\\s*(\\d+)`, 'm').exec(readFileSync(file, 'utf8'))?.[1]);
@@ -15,12 +15,12 @@ function wakeUpsOf(pid: number): number {
   );
 }
 
-function totalsOf({ group }: Side) {
+function totalsOf(side: Side) {
   return {
     atMs: performance.now(),
-    cpuMs: group.cpuMs(),
-    wakeUps: sum(group.pids.map(wakeUpsOf)),
-    bytes: sum(group.pids.map((pid) => field(`/proc/${pid}/io`, 'write_bytes'))),
+    cpuMs: cpuMs(side),
+    wakeUps: sum(pidsOf(side).map(wakeUpsOf)),
+    bytes: sum(pidsOf(side).map((pid) => field(`/proc/${pid}/io`, 'write_bytes'))),
   };
 }
 
@@ -45,6 +45,7 @@ export async function usageDuring(side: Side, work: () => Promise<unknown>): Pro
 }
 
 /** The mean of the members. */
-export function residentMib({ group: { pids } }: Side): number {
+export function residentMib(side: Side): number {
+  const pids = pidsOf(side);
   return sum(pids.map((pid) => field(`/proc/${pid}/status`, 'VmRSS'))) / 1024 / pids.length;
 }

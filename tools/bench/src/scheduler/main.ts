@@ -1,25 +1,24 @@
 // Full speed for a lone client, and a short wait beside others. Each figure has a new cluster.
 import { parseArgs } from 'node:util';
-import { type Side, startLockstepSide } from '../headline/sides.ts';
+import { MAIN } from '../../../../test/support/cluster.ts';
 import { line } from '../headline/table.ts';
 import type { Noise } from '../neighbours/noise.ts';
 import { noisesNamed } from '../neighbours/noises.ts';
 import { countOf, existingPath, numberOf, text } from '../options.ts';
-import { LOCKSTEP } from '../processes.ts';
 import { printRuntime } from '../runtime.ts';
+import { type Side, startLockstep } from '../sides.ts';
 import { longestSingleMs, longestWaitMs } from './newcomer.ts';
 import { type PipelineTimes, timePipeline } from './pipeline.ts';
 import { PLAIN_LOADS, type PlainLoad, timePlainPipeline } from './plain-pipeline.ts';
-import { openUnevenLinks } from './uneven-links.ts';
+import { openUnevenLink } from './uneven-links.ts';
 
-const BASE_PORT = 19_000 + (process.pid % 100) * 30;
 const NOISES = 'redis-scripts,redis-scripts-connections,consul-writes';
 const USAGE = `npm run bench -- scheduler [options]
   --against FILE   another build's apps/lockstep/dist/main.js, which takes turns with this one
   --delays A,B     the pipeline's rows: the longest delay of a peer link in ms (default 25,0)
   --jobs N         scripts in the pipeline (default 3000)
   --commands N     in each pipeline of plain commands; 0 leaves those rows out (default 30000)
-  --noises A,B     the quiet client's rows: noises of \`neighbours\` (default ${NOISES})
+  --noises A,B     the quiet client's rows: noises of src/neighbours (default ${NOISES})
   --seconds N      of each noise (default 3)
 `;
 
@@ -34,13 +33,15 @@ async function inNewCluster<T>(
   delayMs: number,
   measure: (side: Side) => Promise<T>,
 ): Promise<T> {
-  const links = delayMs > 0 ? await openUnevenLinks(BASE_PORT, delayMs) : undefined;
-  const side = await startLockstepSide(BASE_PORT, [], [], main, true, links);
+  const end = new AbortController();
+  const peerProxy = async (_: string, port: number): Promise<number> =>
+    delayMs > 0 ? openUnevenLink(port, delayMs, end.signal) : port;
+  const side = await startLockstep({ main, opensConsul: true, peerProxy });
   try {
     return await measure(side);
   } finally {
-    await Promise.all([0, 1, 2].map((member) => side.group.signal(member, 'SIGKILL')));
-    await Promise.all([side.stop(), links?.close()]);
+    await side.cluster.stop();
+    end.abort();
   }
 }
 
@@ -105,7 +106,7 @@ async function bench(): Promise<void> {
   console.log(line(['---', '---:', ...other.map(() => '---:')]));
   for (const { title, measure } of rows) {
     const cells = [title];
-    for (const main of [LOCKSTEP, ...other]) {
+    for (const main of [MAIN, ...other]) {
       const failed = ({ message }: Error): string => {
         process.exitCode = 1;
         return `failed: ${message}`;
@@ -116,10 +117,4 @@ async function bench(): Promise<void> {
   }
 }
 
-// Exiting ends the servers, which a signal alone would leave running.
-for (const signal of ['SIGINT', 'SIGTERM']) process.once(signal, () => process.exit(1));
-await bench().catch(({ message }: Error) => {
-  console.error(`bench: ${message}`);
-  process.exitCode = 1;
-});
-process.exit();
+await bench();

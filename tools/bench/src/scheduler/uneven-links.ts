@@ -1,10 +1,6 @@
 import type { Socket } from 'node:net';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { Relay } from '../../../../test/support/relay.ts';
-import type { OpenNetwork } from '../headline/networks.ts';
-import { peerPorts } from '../processes.ts';
-
-const RELAY_OFFSET = 9;
 
 /** Delays each chunk by 1 to `delayMsMax`, and keeps their order. */
 function carry(from: Socket, to: Socket, delayMsMax: number): void {
@@ -16,23 +12,16 @@ function carry(from: Socket, to: Socket, delayMsMax: number): void {
   });
 }
 
-/** For the cluster whose ports start at `base`. */
-export async function openUnevenLinks(base: number, delayMsMax: number): Promise<OpenNetwork> {
-  const reach = (port: number): number => port + RELAY_OFFSET;
-  const open = (port: number): Promise<Relay> =>
-    Relay.open(
-      (near, relay) => {
-        const far = relay.connect(port);
-        carry(near, far, delayMsMax);
-        carry(far, near, delayMsMax);
-      },
-      { port: reach(port) },
-    );
-  const relays = await Promise.all(peerPorts(base).map(open));
-  return {
-    reach,
-    async close() {
-      for (const relay of relays) relay.close();
-    },
-  };
+/** Returns the port of a relay to `port`. It closes with the signal. */
+export async function openUnevenLink(
+  port: number,
+  delayMsMax: number,
+  signal: AbortSignal,
+): Promise<number> {
+  function serve(near: Socket, relay: Relay): void {
+    const far = relay.connect(port);
+    carry(near, far, delayMsMax);
+    carry(far, near, delayMsMax);
+  }
+  return (await Relay.open(serve, { signal })).port;
 }
