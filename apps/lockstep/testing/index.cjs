@@ -60,6 +60,7 @@ async function startTestServer(...args) {
   return {
     ...addresses,
     expire: (name) => send(`expire?${new URLSearchParams({ name })}`),
+    makeDue: (name) => send(`make-due?${new URLSearchParams({ name })}`),
     disconnect: () => send('disconnect'),
     reconnect: () => send('reconnect'),
     stop,

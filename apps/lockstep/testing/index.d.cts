@@ -8,8 +8,13 @@ export interface TestServer extends AsyncDisposable {
   readonly redis: string;
   readonly consul: string;
   readonly admin: string;
-  /** Takes the lock from its holders, as an expiry would. Rejects if it is not held. */
+  /**
+   * Takes a lock, a job's run or a group's partitions from the holders, as an expiry would. Rejects
+   * if nothing is held.
+   */
   expire(name: string): Promise<void>;
+  /** Runs a job for its next due time now. Resolves when an instance has begun that run. */
+  makeDue(name: string): Promise<void>;
   /** Closes all clients' connections and turns new ones away. Leases keep running out. */
   disconnect(): Promise<void>;
   reconnect(): Promise<void>;

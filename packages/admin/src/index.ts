@@ -33,4 +33,7 @@ export * from './status.ts';
 export { tenantFindingsRoute, tenantMetrics } from './tenants/monitoring.ts';
 export { tenantRoutes } from './tenants/routes.ts';
 export { WaitMonitor } from './waits/wait-monitor.ts';
+export { utc } from './work/control.ts';
+export { workRoutes } from './work/routes.ts';
+export type { WorkSource } from './work/source.ts';
 export { WorkMonitor } from './work/work-monitor.ts';

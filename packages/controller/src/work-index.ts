@@ -3,7 +3,7 @@ import type { ByteString } from '@lockstep/model';
 import { type Drain, drainOf, type Folder, folderOfKey } from './formats/keys.ts';
 
 export class WorkIndex {
-  readonly #keyCounts = new Map<Folder, number>();
+  readonly #keyCounts = new Map<Folder, { readonly count: number }>();
   readonly #drains = new Map<ByteString, Drain>();
 
   get isEmpty(): boolean {
@@ -15,6 +15,11 @@ export class WorkIndex {
     return this.#keyCounts.keys();
   }
 
+  /** The same object until one of the folder's keys changes, so it can be the key of a cache. */
+  versionOf(folder: Folder): object | undefined {
+    return this.#keyCounts.get(folder);
+  }
+
   drains(): Drain[] {
     return [...this.#drains.values()];
   }
@@ -23,9 +28,9 @@ export class WorkIndex {
   note(key: ByteString, step: number): Folder | 'drains' | undefined {
     const folder = folderOfKey(key);
     if (folder !== undefined) {
-      const count = (this.#keyCounts.get(folder) ?? 0) + step;
+      const count = (this.#keyCounts.get(folder)?.count ?? 0) + step;
       if (count === 0) this.#keyCounts.delete(folder);
-      else this.#keyCounts.set(folder, count);
+      else this.#keyCounts.set(folder, { count });
       return folder;
     }
     const drain = drainOf(key);

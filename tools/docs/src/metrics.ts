@@ -1,4 +1,4 @@
-import { type EtcdServerHandle, etcdAdapter, startEtcdServer } from '@lockstep/adapter-etcd';
+import { type EtcdServerHandle, startEtcdServer } from '@lockstep/adapter-etcd';
 import {
   ClusterMonitor,
   clusterMetrics,
@@ -11,6 +11,7 @@ import {
   WorkMonitor,
 } from '@lockstep/admin';
 import type { Replica } from '@lockstep/replica';
+import { workSourceOf } from 'lockstep/dist/adapters/work.js';
 import { nodeClock, nodeRandom, nodeScheduler } from 'lockstep/dist/member/node-ports.js';
 import { code, type Page, table } from './markdown.ts';
 
@@ -29,7 +30,8 @@ export async function metricsPage(replica: Replica): Promise<Page> {
       'Both also serve the standard `process_*` and `nodejs_*` series.',
       seriesTable(await scrapeAdminPort(replica)),
       '## Admin port only',
-      'These [name tenants](../operations/monitoring.md#tenants), so not every caller gets them.',
+      'These [name tenants, jobs or groups](../operations/monitoring.md#tenants), so not every\n' +
+        'caller gets them. At most 200 jobs and 200 groups have series, the troubled ones first.',
       seriesTable(await scrapeTenants(replica)),
       '## etcd port only',
       seriesTable(await scrapeEtcdPort(replica)),
@@ -58,7 +60,7 @@ async function scrapeAdminPort(replica: Replica): Promise<string> {
     ...protocolMetrics(replica, []),
     ...clusterMetrics(monitor, '.'),
     ...lockMetrics(new LockMonitor(replica, [])),
-    ...new WorkMonitor(replica, etcdAdapter.keys![0]!, nodeClock).metrics(),
+    ...new WorkMonitor(workSourceOf(replica), nodeClock).metrics(),
   ]);
   return metrics.text().finally(() => monitor.close());
 }
@@ -66,7 +68,11 @@ async function scrapeAdminPort(replica: Replica): Promise<string> {
 async function scrapeTenants(replica: Replica): Promise<string> {
   const metrics = new Metrics(replica);
   metrics.includeAboutTenants(tenantMetrics(replica, nodeClock));
-  return (await metrics.textWithTenants()).replace(/^# HELP (?!lockstep_tenant_).*$/gm, '');
+  metrics.includeAboutTenants(new WorkMonitor(workSourceOf(replica), nodeClock).namedMetrics());
+  return (await metrics.textWithTenants()).replace(
+    /^# HELP (?!lockstep_(tenant|job|group)_).*$/gm,
+    '',
+  );
 }
 
 async function scrapeEtcdPort(replica: Replica): Promise<string> {

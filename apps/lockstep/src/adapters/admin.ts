@@ -1,4 +1,3 @@
-import { etcdAdapter } from '@lockstep/adapter-etcd';
 import {
   type AdminOptions,
   backupRoute,
@@ -23,6 +22,7 @@ import {
   usageRoute,
   WaitMonitor,
   WorkMonitor,
+  workRoutes,
 } from '@lockstep/admin';
 import { isAdminDataOpen, RefusalLog } from '@lockstep/listener';
 import type { Closable } from '../member/shutdown.ts';
@@ -34,6 +34,7 @@ import { consoleDirectory } from './console-directory.ts';
 import { httpPortOf, type Port } from './port.ts';
 import { ADAPTER_PORTS, type MemberContext, type Registration } from './registration.ts';
 import { flagNaming, unconfinedProtocols } from './tenants.ts';
+import { workSourceOf } from './work.ts';
 
 export const adminPort = (settings: Settings): Port => httpPortOf(settings, 'admin');
 
@@ -115,9 +116,11 @@ export function adminContents(
     served.find(({ adapter }) => adapter.name === protocol)?.open?.awaitedLocks?.(),
   );
   member.monitor.addCheck(() => longHolds.tick());
-  const work = new WorkMonitor(replica, etcdAdapter.keys![0]!, ADAPTER_PORTS.clock);
+  const workSource = workSourceOf(replica);
+  const work = new WorkMonitor(workSource, ADAPTER_PORTS.clock);
   member.monitor.addCheck(() => work.tick());
   metrics.include(work.metrics());
+  metrics.includeAboutTenants(work.namedMetrics());
   if (clients)
     clients.ownWaiters = () =>
       served.map(({ adapter, open }) => [adapter.name, open?.unqueuedWaiters?.()]);
@@ -146,7 +149,7 @@ export function adminContents(
         unconfined: () => unconfinedProtocols(adapters, settings, replica.state),
       }),
       tenantFindingsRoute(replica, ADAPTER_PORTS.clock),
-      work.route,
+      ...workRoutes(workSource),
       member.history,
       ...member.history.changeRoutes,
       ...lockRoutes(monitor, waits),

@@ -3,7 +3,6 @@ import {
   etcdAdapter,
   isEtcdAuthEnabled,
   parseTokenOption,
-  WorkRunner,
 } from '@lockstep/adapter-etcd';
 import type { OpenAdapter, RequestMeter } from '@lockstep/replica';
 import { nodeClock } from '../member/node-ports.ts';
@@ -15,6 +14,7 @@ import { otherProtocolsOf } from './etcd-snapshots.ts';
 import { allowedHostsOf } from './host-names.ts';
 import { portOf } from './port.ts';
 import { ADAPTER_PORTS, type MemberContext, openWith, type Registration } from './registration.ts';
+import { startWork } from './work.ts';
 
 /** etcd compacts by count only this often, so its clients can finish a list during a burst. */
 const REVISION_MODE_GRACE_MS = 5 * 60_000;
@@ -36,7 +36,7 @@ export const etcd: Registration = {
       open: (member) => open(member, meter, jwt),
       startBackground({ replica }) {
         const compaction = new AutoCompaction({ replica, clock: nodeClock, graceMs });
-        const work = new WorkRunner({ replica, clock: nodeClock });
+        const work = startWork(replica);
         return { close: (done) => work.close(() => compaction.close(done)) };
       },
     };

@@ -19,6 +19,7 @@ import { declareFence } from './fence.ts';
 import { declareHistory } from './history.ts';
 import { declareImport } from './import.ts';
 import { declareInit } from './init.ts';
+import { declareOnCall } from './jobs.ts';
 import { declareKeys } from './keys.ts';
 import { declareLocks } from './locks.ts';
 import { declareMember } from './member.ts';
@@ -33,7 +34,7 @@ import { declareWork } from './work.ts';
 const GROUPS: Readonly<Record<string, readonly ((program: Command) => void)[]>> = {
   'Run:': [declareInit, declareServe, declareBootstrap, declareDemo, declareConfig, declareCerts],
   'Locks:': [declareLocks, declareHistory, declareBridge, declareElect, declareFence],
-  'Jobs and groups:': [declareWork],
+  'Jobs and groups:': [declareWork, declareOnCall],
   'Keys:': [declareKeys, declareChanges],
   'Cluster:': [declareCluster, declareClients, declareMember, declareUpgrade],
   'Tenants:': [declareTenant, declareAuth],

@@ -1,8 +1,6 @@
 import { type Command, Option as Flag } from 'commander';
 import type { ScheduleFlags } from '../commands/locks/schedule.ts';
 import { addEtcdFlags, checkedName, commandWords, timeToLive } from './elect.ts';
-import { withNames } from './names.ts';
-import { type AdminFlags, adminOption, outputOption } from './shared-flags.ts';
 import { durationOf, wholeNumber } from './values.ts';
 
 export function declareWork(program: Command): void {
@@ -48,19 +46,4 @@ lost, the command and its children get SIGTERM and then SIGKILL, and the run is 
       const { runScheduled } = await import('../commands/locks/schedule.ts');
       process.exit(await runScheduled(checkedName(name), words, flags));
     });
-
-  const lists = {
-    jobs: 'List the scheduled jobs with their last run, holder and next time.',
-    groups: 'List the groups that share work, with their instances and partitions.',
-  };
-  for (const kind of ['jobs', 'groups'] as const) {
-    withNames(program.command(`${kind} [prefix]`))
-      .description(lists[kind])
-      .addOption(adminOption())
-      .addOption(outputOption())
-      .action(async (prefix: string | undefined, { admin, json }: AdminFlags) => {
-        const { printWork } = await import('../commands/locks/work.ts');
-        await printWork(kind, admin, prefix, json === true);
-      });
-  }
 }

@@ -56,7 +56,8 @@ const GENERAL = `
   GET /api/work, GET /api/tenants/findings, GET /api/redis/forwarding, POST /api/redis/forwarding,
   POST /api/zookeeper/import/begin, POST /api/zookeeper/import/checksum,
   POST /api/zookeeper/import/nodes, POST /api/zookeeper/import/revision,
-  POST /api/zookeeper/import/types, POST /api/ticket`;
+  POST /api/zookeeper/import/types, POST /api/ticket, GET /api/job, POST /api/job,
+  POST /api/drains`;
 
 export const ROUTES: Record<string, Row> = {
   ...Object.fromEntries(GENERAL.split(',').map((route) => [route.trim(), {}])),

@@ -2,6 +2,7 @@
 // target, and a rollback needs no record from before the target.
 
 import { createHash } from 'node:crypto';
+import { drainOf, folderOfKey } from '@lockstep/controller';
 import type { Span } from '@lockstep/journal';
 import type { ByteString, Revision } from '@lockstep/model';
 import {
@@ -24,13 +25,13 @@ import { FOREVER } from '../history/question.ts';
 import { aclRefusal, type KeyAcls } from '../keys/key-acls.ts';
 import { ApiError } from '../route.ts';
 import { spaceOf } from '../tenants/tenant-scope.ts';
-import { isWorkKey } from '../work/values.ts';
 import type { RollbackPlan, SettingDifference } from './api.ts';
 import type { ChangeQuestion, Place, Scope, SearchChanges } from './question.ts';
 import { undoneSpans } from './search.ts';
 import { shownSides } from './shown.ts';
 
 const WORK_DOUBT = 'it belongs to a job or a group, whose work could then run twice';
+const isWorkKey = (key: ByteString): boolean => (folderOfKey(key) ?? drainOf(key)) !== undefined;
 /** With more, the rollback itself could be too large to record. */
 const KEYS_MAX = 5000;
 /** What a changed key counts besides its name and value. */

@@ -23,6 +23,8 @@ const QUEUES_MAX = 10_000;
 const RELEASES_PER_TICK = 500;
 const CHECKS_PER_TICK = 500;
 const KEY_BYTES_MAX = 1024;
+/** Instances wait for these by design: a partition, and a job of 0.11.0's libraries. */
+const WORK_LOCK = /\.(?:partition\/\d+|job\/run)$/;
 
 /** Locks that differ only in a number or an id, such as `order:17`, share their usual time. */
 const familyOf = (source: number, key: ByteString): string =>
@@ -121,7 +123,7 @@ export class LongHolds {
     heldMs: number,
     known: Map<ByteString, Releases>,
   ): void {
-    if (key.length > KEY_BYTES_MAX) return;
+    if (key.length > KEY_BYTES_MAX || WORK_LOCK.test(key)) return;
     let releases = known.get(key);
     if (releases === undefined) {
       const family = familyOf(source, key);

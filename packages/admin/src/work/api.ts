@@ -88,7 +88,7 @@ export interface JobView {
   readonly requests: readonly ({ readonly due: number } | TimeRange)[];
   /** The times that a restore has skipped. They run only on request. */
   readonly gap?: TimeRange | undefined;
-  /** While it runs: the longest of its last successful attempts. */
+  /** The longest of its last successful attempts. A list has it only while `long-running`. */
   readonly usualMs?: number | undefined;
 }
 
@@ -96,7 +96,7 @@ export interface JobView {
 export interface AttemptView {
   readonly due: number;
   readonly attempt: number;
-  /** `stopped` is a clean stop of the instance, `lost` a lost hold, `cancelled` an operator's stop. */
+  /** `stopped` is an instance's clean stop, `lost` a lost hold, `cancelled` an operator's stop. */
   readonly outcome: 'succeeded' | 'failed' | 'stopped' | 'lost' | 'cancelled';
   readonly owner: string;
   readonly token: number;
@@ -222,8 +222,8 @@ export interface DrainView extends OperatorNote {
 }
 
 /**
- * `GET /api/work?prefix=&only=`. The lists are in the order of the names. With `only=jobs`,
- * `groups` or `drains`, the other lists are empty.
+ * `GET /api/work?prefix=&name=&only=`. The lists are in the order of the names. With `only=jobs`,
+ * `groups` or `drains`, the other lists are empty. `name` asks for one job or group.
  */
 export interface WorkList {
   /** The time by which the cluster goes. */

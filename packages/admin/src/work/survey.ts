@@ -1,147 +1,95 @@
-// Finds jobs and groups among the etcd keys. A tenant's keys lie under its own prefixes, so they
-// have no common one. The survey visits every key, and so adds nothing to the cost of a write.
-import type { ByteString, Sliced } from '@lockstep/model';
-import { type KeyContent, type KeyStore, keyText, type Replica } from '@lockstep/replica';
-import type { GroupView, InstanceView, JobView, WorkList } from './api.ts';
-import {
-  GROUP_PLAN,
-  instanceOf,
-  isWorkKey,
-  JOB_RECORD,
-  type JobRecord,
-  jobRecordOf,
-  planOf,
-} from './values.ts';
+// Finds the jobs and groups that need an operator.
+import { type Folder, nameOf } from '@lockstep/controller';
+import type { Sliced } from '@lockstep/model';
+import { keyText } from '@lockstep/replica';
+import type { JobView } from './api.ts';
+import { groupFactsOf, holdingsOf, instanceStateOf } from './group-facts.ts';
+import { GRACE_MS, jobView } from './job-view.ts';
+import { foldersOf, type WorkSource } from './source.ts';
 
-const KEYS_PER_STEP = 200;
-/** Instances go by their own clocks, and a successor waits for a lease to end. */
-const OVERDUE_MS = 60_000;
-const AHEAD_MS = 3_600_000;
+export type JobTrouble = 'overdue' | 'ahead' | 'long-running' | 'no-instance' | 'failed' | 'gap';
 
-export interface Scope {
-  readonly replica: Replica;
-  readonly store: KeyStore;
-  readonly nowMs: number;
-  readonly prefix: ByteString;
-  mayRead(key: ByteString): boolean;
+export interface JobHealth {
+  readonly view: JobView;
+  readonly troubles: readonly JobTrouble[];
 }
 
-/** The state may change between two steps. */
-function* keysUnder(
-  { replica, store, mayRead }: Scope,
-  prefix: ByteString,
-  isWanted: (key: ByteString) => boolean = () => true,
-): Sliced<ByteString[]> {
-  const found: ByteString[] = [];
-  for (let from = prefix, left = 0; left === 0; yield) {
-    left = KEYS_PER_STEP;
-    let last = from;
-    replica.state.range(store.keyspace, from, undefined, (key) => {
-      if (!key.startsWith(prefix)) return false;
-      if (isWanted(key) && mayRead(key)) found.push(key);
-      last = key;
-      return --left > 0;
-    });
-    from = `${last}\0`;
-  }
-  return found;
+export interface GroupHealth {
+  readonly name: string;
+  readonly partitions: number;
+  readonly instances: number;
+  readonly held: Uint16Array;
+  /** How many partitions two surveys in a row found without a holder, so a move does not count. */
+  readonly unheld: number;
+  readonly failing: readonly number[];
+  readonly error: string | undefined;
+  readonly sick: readonly { readonly owner: string; readonly error: string | undefined }[];
 }
 
-const read = ({ replica, store }: Scope, key: ByteString): KeyContent | undefined =>
-  store.read(replica.state, key);
-
-const segmentAfter = (prefix: ByteString, key: ByteString): string =>
-  key.slice(prefix.length).split('/', 1)[0]!;
-
-function stateOf(
-  { after, next, run }: JobRecord,
-  isHeld: boolean,
-  nowMs: number,
-): JobView['state'] {
-  if (after > nowMs + AHEAD_MS) return 'ahead';
-  const isLeft = run !== undefined && !isHeld;
-  const since = isLeft ? Math.min(next, run.endedAt ?? run.startedAt) : next;
-  if (nowMs > since + OVERDUE_MS) return 'overdue';
-  if (run === undefined) return 'waiting';
-  if (run.outcome === 'retrying') return 'retrying';
-  return isHeld ? 'running' : 'interrupted';
+export interface Survey {
+  readonly jobs: ReadonlyMap<Folder, JobHealth>;
+  readonly groups: ReadonlyMap<Folder, GroupHealth>;
 }
 
-function* jobAt(scope: Scope, name: ByteString): Sliced<JobView | undefined> {
-  const queue = yield* keysUnder(scope, `${name}.job/run/`);
-  const [first] = queue
-    .flatMap((key) => read(scope, key) ?? [])
-    .sort((a, b) => a.createRevision - b.createRevision);
-  const content = read(scope, name + JOB_RECORD);
-  const record = content && jobRecordOf(content.value);
-  if (record === undefined) return undefined;
-  const { schedule, next, run, last } = record;
-  const holder = first && {
-    owner: new TextDecoder().decode(first.value),
-    token: first.createRevision,
-  };
-  const state = stateOf(record, holder !== undefined, scope.nowMs);
+export const NOTHING: Survey = { jobs: new Map(), groups: new Map() };
+
+/** A run that fails again and again counts as failed once it delays the next one. */
+function hasFailed({ last, run, next }: JobView, wall: number): boolean {
+  if (run?.failures && wall > next + GRACE_MS) return true;
+  return last?.outcome === 'failed' || last?.outcome === 'abandoned';
+}
+
+/** A state must last for two surveys, so that a restart raises nothing. A pause silences all. */
+function troublesOf(view: JobView, before: JobView | undefined, wall: number): JobTrouble[] {
+  const { state, paused, gap } = view;
+  const troubles: JobTrouble[] = [];
+  if (paused) return troubles;
+  const isLate = state === 'overdue' || state === 'ahead' || state === 'long-running';
+  if ((isLate || state === 'no-instance') && state === before?.state) troubles.push(state);
+  if (hasFailed(view, wall)) troubles.push('failed');
+  if (gap) troubles.push('gap');
+  return troubles;
+}
+
+function* groupHealth(
+  source: WorkSource,
+  folder: Folder,
+  before: GroupHealth | undefined,
+): Sliced<GroupHealth | undefined> {
+  const facts = groupFactsOf(source, folder);
+  if (facts === undefined) return undefined;
+  const { partitions, members, failing } = facts;
+  const holdings = yield* holdingsOf(source, facts);
+  const released = before?.held.filter((one) => !holdings.has(one)).length ?? 0;
+  yield;
+  const drains = source.index().drains();
   return {
-    name: keyText(name),
-    schedule,
-    state,
-    next,
-    run,
-    last,
-    holder,
-    instances: [],
-    requests: [],
-  };
-}
-
-function* groupAt(scope: Scope, name: ByteString): Sliced<GroupView | undefined> {
-  const content = read(scope, name + GROUP_PLAN);
-  const plan = content && planOf(content.value);
-  if (plan === undefined) return undefined;
-  const [ofInstances, ofPartitions] = [`${name}.group/instances/`, `${name}.partition/`];
-  const instances = new Map<ByteString, InstanceView>();
-  for (const key of yield* keysUnder(scope, ofInstances)) {
-    const [id, stored] = [segmentAfter(ofInstances, key), read(scope, key)];
-    const instance = stored && !instances.has(id) && instanceOf(stored.value);
-    if (instance)
-      instances.set(id, {
-        id: keyText(id),
-        ...instance,
-        partitions: plan.shareOf(id),
-        state: 'serving',
-        held: plan.shareOf(id),
-        failing: [],
-      });
-    yield;
-  }
-  const isHeld = new Uint8Array(plan.partitions);
-  yield* keysUnder(scope, ofPartitions, (key) => {
-    if (scope.mayRead(key)) isHeld[Number(segmentAfter(ofPartitions, key))] = 1;
-    return false;
-  });
-  const unheld = [...isHeld.keys()].filter((partition) => isHeld[partition] === 0);
-  const { partitions } = plan;
-  return {
-    name: keyText(name),
+    name: keyText(nameOf(folder)),
     partitions,
-    instances: [...instances.values()],
-    unheld,
-    otherHolders: [],
-    moves: [],
-    failing: [],
+    instances: members.length,
+    held: Uint16Array.from(holdings.keys()),
+    unheld: before?.partitions === partitions ? partitions - holdings.size - released : 0,
+    failing,
+    error: members.find(({ report }) => report.failures.has(failing[0]!))?.report.error,
+    sick: members
+      .filter((member) => instanceStateOf(facts, member, drains) === 'sick')
+      .map(({ offer, report }) => ({ owner: offer.owner, error: report.error })),
   };
 }
 
-export function* surveyWork(scope: Scope): Sliced<WorkList> {
-  const [jobs, groups]: [JobView[], GroupView[]] = [[], []];
-  for (const key of yield* keysUnder(scope, scope.prefix, isWorkKey)) {
-    if (key.endsWith(JOB_RECORD)) {
-      const job = yield* jobAt(scope, key.slice(0, -JOB_RECORD.length));
-      if (job) jobs.push(job);
-    } else {
-      const group = yield* groupAt(scope, key.slice(0, -GROUP_PLAN.length));
-      if (group) groups.push(group);
-    }
+export function* surveyWork(source: WorkSource, before: Survey): Sliced<Survey> {
+  const [jobs, groups] = [new Map<Folder, JobHealth>(), new Map<Folder, GroupHealth>()];
+  const [now, drains] = [source.now(), source.index().drains()];
+  for (const folder of foldersOf(source, 'job')) {
+    yield;
+    const view = jobView(source, folder, now, drains);
+    if (view === undefined) continue;
+    jobs.set(folder, { view, troubles: troublesOf(view, before.jobs.get(folder)?.view, now.wall) });
   }
-  return { now: scope.nowMs, jobs, groups, drains: [] };
+  for (const folder of foldersOf(source, 'group')) {
+    yield;
+    const health = yield* groupHealth(source, folder, before.groups.get(folder));
+    if (health) groups.set(folder, health);
+  }
+  return { jobs, groups };
 }

@@ -1,16 +1,27 @@
 // What operators have asked of a job. The admin port writes it, and the controller ticks it off.
 import type { Stored } from '../store.ts';
 import { type Gap, gapOf } from './job-record.ts';
-import { countOf, FORMAT, isFields, listOf, parseMarked, textOf } from './json.ts';
+import { countOf, type Fields, FORMAT, isFields, listOf, parseMarked, textOf } from './json.ts';
 
 /** One run for a time, or a run for each of the schedule's times in a range, ends included. */
 export type Request = { readonly due: number } | Gap;
 
+/** Why an operator has paused a job or drained an instance, who that was, and when. */
+export interface Note {
+  readonly reason: string;
+  readonly by: string;
+  readonly at: number;
+}
+
+export const noteIn = ({ reason, by, at }: Fields): Note => ({
+  reason: textOf(reason) ?? '',
+  by: textOf(by) ?? '',
+  at: countOf(at) ?? 0,
+});
+
 export interface JobControl {
   /** No scheduled run or retry begins. Requests still run. */
-  readonly paused?:
-    | { readonly reason: string; readonly by: string; readonly at: number }
-    | undefined;
+  readonly paused?: Note | undefined;
   readonly requests: readonly Request[];
   /** End the unfinished run for this due time, and do not repeat it. */
   readonly cancel?: number | undefined;
@@ -31,13 +42,7 @@ export function jobControlOf(stored: Stored | undefined): JobControl | undefined
   if (fields === undefined) return undefined;
   const { paused } = fields;
   return {
-    paused: isFields(paused)
-      ? {
-          reason: textOf(paused.reason) ?? '',
-          by: textOf(paused.by) ?? '',
-          at: countOf(paused.at) ?? 0,
-        }
-      : undefined,
+    paused: isFields(paused) ? noteIn(paused) : undefined,
     requests: listOf(fields.requests).flatMap((one) => requestOf(one) ?? []),
     cancel: countOf(fields.cancel),
     reset: fields.reset === true || undefined,

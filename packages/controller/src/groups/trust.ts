@@ -106,7 +106,7 @@ export function climb(
 }
 
 /** The partitions that have failed at so many of these instances that no move would help. */
-export function hopelessAt(instances: readonly Instance[]): Set<number> {
+export function hopelessAt(instances: readonly Pick<Instance, 'standing'>[]): Set<number> {
   const tries = new Map<number, number>();
   for (const { standing } of instances) {
     for (const partition of standing.barred) tries.set(partition, (tries.get(partition) ?? 0) + 1);

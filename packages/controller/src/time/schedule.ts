@@ -94,3 +94,11 @@ export function latestDue(schedule: Schedule, first: Due, now: number): Due {
   }
   return dueAt(schedule, due);
 }
+
+/** The due times from `from` to `to`, ends included. */
+export function* timesIn(
+  { next }: Schedule,
+  { from, to }: { readonly from: number; readonly to: number },
+): Generator<number> {
+  for (let time = next(from - 1); time <= to; time = next(time)) yield time;
+}

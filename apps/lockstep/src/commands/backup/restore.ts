@@ -33,6 +33,7 @@ import { openArchivePoint } from './archive-source.ts';
 import { type ArchiveFlags, isArchive } from './open-archive.ts';
 import { CHECKPOINT, LOG, refuseOccupied, restoreInto } from './restore-directory.ts';
 import type { RestoreSource } from './restore-source.ts';
+import { describeSkippedRuns, type SkippedRuns, skippedRuns } from './skipped-runs.ts';
 import { checkExists, SnapshotFile } from './snapshot-file.ts';
 
 interface SourceFlags extends ArchiveFlags {
@@ -131,6 +132,7 @@ async function restoreLocked(
   const { clusterId, members } = parseInitialCluster(given.text, token, name);
   const fileSystem = new NodeFileSystem(directory);
   const ids: number[] = [];
+  let skipped: SkippedRuns[] = [];
   const progress = new Progress('Restoring', { unit: 'bytes', total: file.sizeBytes });
   const { localUndone, ...made } = await restore({
     checkpoints: new LevelCheckpointDirectory(join(directory, 'images'), { waitsForSpace: false }),
@@ -146,6 +148,7 @@ async function restoreLocked(
     openLog: openWal(fileSystem, { scheduler: nodeScheduler, clock: nodeClock, directory: LOG }),
     fill: (checkpoint) => file.fill(checkpoint, progress).finally(() => progress.finish()),
     founders(state) {
+      skipped = skippedRuns(state, nodeClock.wallMs());
       ids.push(...members.map((_, i) => state.lastMember + 1 + i));
       const numbered = members.map((member, i) => ({
         ...member,
@@ -183,10 +186,13 @@ async function restoreLocked(
       error === undefined ? resolve() : reject(new Error(`${directory}: ${error.message}`)),
     ),
   );
-  if (json)
-    printJson({ name, dataDir: directory, cluster: identity.cluster, ...made, ...file.json });
-  else
-    console.log(conclusion(given, directory, identity.cluster, { ...made, floor }, file, serving));
+  const { cluster } = identity;
+  if (json) {
+    const jobs = skipped.length > 0 && { skippedRuns: skipped };
+    printJson({ name, dataDir: directory, cluster, ...made, ...jobs, ...file.json });
+  } else {
+    console.log(conclusion(given, directory, cluster, { ...made, floor, skipped }, file, serving));
+  }
 }
 
 async function fill(
@@ -213,7 +219,7 @@ function conclusion(
   { self, members }: InitialCluster,
   directory: string,
   cluster: string,
-  made: Restored & { readonly floor: RevisionFloor },
+  made: Restored & { readonly floor: RevisionFloor; readonly skipped: readonly SkippedRuns[] },
   source: RestoreSource,
   { configPath, hasBackup }: Serving,
 ): string {
@@ -241,6 +247,7 @@ function conclusion(
     ...(source.summary ?? []),
     ...describeFloor(made.revisionBefore, made.floor),
     ...OLD_HOLDERS,
+    ...describeSkippedRuns(made.skipped),
     ...(warning ? [`Warning: ${warning}`] : []),
     ...(source.backup
       ? ['For a rehearsal, leave out the backup flags and settings: they write to the archive.']

@@ -6,6 +6,8 @@ import { shownName } from '@lockstep/model/names';
 import { askAny, pathWith } from '../../client/admin-client.ts';
 import { exitWhenOutputCloses, formatMs, printJson } from '../../client/output.ts';
 import { addressOf, namesOf } from '../../client/who.ts';
+import { formerLockOf, workNamed } from '../work/list.ts';
+import { printWorkNotes } from '../work/lock-notes.ts';
 
 const POLL_MS = 1000;
 const FOLLOW_LIMIT = 1000;
@@ -35,12 +37,19 @@ type Ask = (more?: Record<string, number>) => Promise<History>;
 
 export async function showHistory(name: string | undefined, flags: HistoryFlags): Promise<void> {
   const { admin, json, protocol, at, since, until, token, holder, lost, limit, before } = flags;
-  const locks = name?.endsWith('*') ? { prefix: name.slice(0, -1) } : { name };
+  let locks = name?.endsWith('*') ? { prefix: name.slice(0, -1) } : { name };
   const query = { protocol, at, since, until, token, holder, lost: lost && 1, limit, before };
   const ask: Ask = (more) =>
     askAny<History>(admin, pathWith('/api/history', { ...locks, ...query, ...more }));
   if (flags.follow) exitWhenOutputCloses();
-  const first = await ask();
+  let first = await ask();
+  const work = locks.name === undefined ? {} : await workNamed(admin, locks.name);
+  const former = formerLockOf(work);
+  if (first.holds.length === 0 && (former || work.group)) {
+    locks = former ? { name: former } : { prefix: `${name}.partition/` };
+    first = await ask();
+  }
+  if (!json) printWorkNotes(work);
   const start = at ?? since ?? 0;
   if (start > first.at + SKEW_MS) {
     const now = `The member's time is ${timeText(first.at)}.`;

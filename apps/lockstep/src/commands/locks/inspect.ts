@@ -12,6 +12,9 @@ import { formatMs, printJson } from '../../client/output.ts';
 import { suggested } from '../../client/suggested-command.ts';
 import { cut, printTable } from '../../client/table.ts';
 import { addressOf, CLIENT_COLUMN, warnOfMissing, whoText } from '../../client/who.ts';
+import { printGroupTable } from '../work/groups.ts';
+import { formerLockOf, workNamed } from '../work/list.ts';
+import { printWorkNotes, stopCommand } from '../work/lock-notes.ts';
 import { formatLeft, warnOfForwarding } from './locks.ts';
 import { findPlainKeys } from './plain-keys.ts';
 
@@ -23,10 +26,14 @@ export async function inspectLock(
   json: boolean,
 ): Promise<void> {
   const protocols = selected ?? (await protocolNames(addresses));
+  const work = protocols.includes('etcd') ? await workNamed(addresses, name) : {};
+  const { job, group } = work;
+  const former = formerLockOf(work);
   const details = await Promise.all(
-    protocols.map((each) =>
-      askAny<LockDetail>(addresses, pathWith('/api/lock', { protocol: each, name })),
-    ),
+    [
+      ...protocols.map((protocol) => ({ protocol, name })),
+      ...(former ? [{ protocol: 'etcd', name: former }] : []),
+    ].map((query) => askAny<LockDetail>(addresses, pathWith('/api/lock', query))),
   );
   const locks = details.filter(
     ({ holders, waiters, history }) => holders.length + waiters + history.length > 0,
@@ -38,10 +45,15 @@ export async function inspectLock(
   const isUnheld = (protocol: string): boolean =>
     protocols.includes(protocol) && !held.includes(protocol);
   const keys = await findPlainKeys(addresses, name, isUnheld);
-  if (json) printJson({ locks, ...(keys.length > 0 && { keys }) });
+  if (json) printJson({ locks, ...(keys.length > 0 && { keys }), job, group });
   else {
-    if (locks.length === 0) await printUnknown(addresses, name, keys.length > 0);
+    printWorkNotes(work);
+    if (group) printGroupTable([group]);
+    else if (locks.length === 0) await printUnknown(addresses, name, keys.length > 0);
     locks.forEach(printDetail);
+    if (job?.run && job.holder) {
+      console.log(printable(`A released run is repeated. To end it: ${stopCommand(job.name)}`));
+    }
     for (const { advice } of keys) console.log(advice);
     warnOfMissing(locks.find(({ missing }) => missing)?.missing);
   }

@@ -1,8 +1,10 @@
 import type { UnlockReply, UnlockRequest } from '@lockstep/admin/api';
-import { LockstepError } from '@lockstep/model';
+import { LockstepError, printable } from '@lockstep/model';
 import { sendAny } from '../../client/admin-client.ts';
 import { AdminFailure } from '../../client/admin-failure.ts';
 import { printResult } from '../../client/output.ts';
+import { formerLockOf, workNamed } from '../work/list.ts';
+import { groupNote, stopCommand } from '../work/lock-notes.ts';
 import { warnOfForwarding } from './locks.ts';
 import { findPlainKeys } from './plain-keys.ts';
 
@@ -17,15 +19,33 @@ export async function unlock(
     const why = 'pass the token that `lockstep locks` shows, or --force to release any holder';
     throw new LockstepError('INVALID_OPTION', 'unlock', 'a name without --token', why);
   }
-  const body = { name: request.name, protocol: request.protocol, token: expected, force, reason };
+  const work =
+    (request.protocol ?? 'etcd') === 'etcd' ? await workNamed(addresses, request.name) : {};
+  const { job, group } = work;
+  const isFormer = job?.instances.some(({ id, isOld }) => isOld && id === `${job.holder?.token}`);
+  const lock = isFormer ? formerLockOf(work) : request.name;
+  const body = { name: lock, protocol: request.protocol, token: expected, force, reason };
   const reply = await sendAny<UnlockReply>(addresses, '/api/unlock', body).catch(async (error) => {
     const isFree =
       error instanceof AdminFailure && error.kind === 'rejected' && error.status === 404;
+    if (isFree && group) {
+      const step = 'Release one of those, or move all work off an instance with `lockstep drain`.';
+      throw new AdminFailure(
+        error.kind,
+        error.address,
+        `${groupNote(group.name)} ${step}`,
+        true,
+        404,
+      );
+    }
     throw isFree ? await withPlainKeys(addresses, request, error) : error;
   });
   const { protocol, name, holder, token, closed } = reply.released;
   const from = closed ? ', which was closed' : ` from ${holder} (token ${token})`;
   printResult(json, reply, `released ${protocol} lock '${name}'${from}`);
+  if (job?.run?.outcome !== 'running' || job.holder?.token !== token) return;
+  const step = `To end it: ${stopCommand(job.name)}`;
+  console.error(printable(`lockstep: that was the run of a job, which is now repeated. ${step}`));
 }
 
 /** Even `--force` deletes no key that is not known to be a lock, because it may be a setting. */

@@ -1,9 +1,10 @@
 import { consulAdapter } from '@lockstep/adapter-consul';
-import { ETCD, ProcedureId, sharedLeaseIn } from '@lockstep/adapter-etcd';
+import { ETCD, ProcedureId, sharedLeaseIn, workKeysOf } from '@lockstep/adapter-etcd';
 import { closeSessionCommand } from '@lockstep/adapter-zookeeper';
 import type { LockMonitor } from '@lockstep/admin';
+import { partitionsPrefix } from '@lockstep/controller';
 import { LeaseKind } from '@lockstep/model';
-import { caughtUp, submitted } from '@lockstep/replica';
+import { caughtUp, keyBytes, keyText, submitted } from '@lockstep/replica';
 import {
   encodeForcedRelease,
   ForcedRelease,
@@ -23,6 +24,12 @@ function withoutSharedLease(
   });
   if (own.length === 0) return undefined;
   return encodeForcedRelease(ProcedureId.ForcedRelease, new ForcedRelease(own, 'a test', 'expire'));
+}
+
+/** The name of a group stands for the locks of all its partitions. */
+function locksNamed(state: StateView, name: string): Set<string> {
+  const keys = workKeysOf(state).under(partitionsPrefix(keyBytes(name)));
+  return new Set([name, ...keys.map(({ key }) => keyText(key.slice(0, key.lastIndexOf('/'))))]);
 }
 
 /**
@@ -49,8 +56,10 @@ export async function expire(
 
   const clusterMs = await caughtUp(replica);
   await locks.loaded();
-  const endings = locks.sources.flatMap((source) => {
-    const key = source.keyOf(name);
+  const places = [...locksNamed(replica.state, name)].flatMap((one) =>
+    locks.sources.map((source) => ({ source, key: source.keyOf(one) })),
+  );
+  const endings = places.flatMap(({ source, key }) => {
     const lock = source.lock(key, clusterMs, true);
     if (lock === undefined) return [];
     return source.inspector.holders(key, clusterMs).map((holder) => {

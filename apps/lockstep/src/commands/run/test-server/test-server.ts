@@ -9,6 +9,7 @@ import { createRaft } from '@lockstep/raft';
 import { caughtUp, submitted } from '@lockstep/replica';
 import { encodeAdvanceRevision } from '@lockstep/state-machine';
 import { ADAPTERS } from '../../../adapters/registry.ts';
+import { workSourceOf } from '../../../adapters/work.ts';
 import { removeTree } from '../../../client/remove-tree.ts';
 import { watchForStall } from '../../../client/stall-limit.ts';
 import { clockFloor } from '../../../member/revision-floor.ts';
@@ -18,6 +19,7 @@ import { resolveSettings } from '../../../settings/settings.ts';
 import { serve } from '../serve.ts';
 import { expire } from './expire.ts';
 import { Gate, listenOnLoopback } from './gate.ts';
+import { makeDue } from './make-due.ts';
 
 const ANY_PORT = '127.0.0.1:0';
 
@@ -73,6 +75,7 @@ export async function runTestServer(): Promise<void> {
   };
   const control = await serveControls({
     '/expire': (query) => expire(locks, ports, query.get('name') ?? ''),
+    '/make-due': (query) => makeDue(workSourceOf(replica), query.get('name') ?? ''),
     '/disconnect': () => {
       for (const gate of gates.values()) gate.shut();
     },
@@ -102,7 +105,9 @@ function serveControls(controls: Controls): Promise<string> {
     if (headers.origin !== undefined) return [403, 'Web pages may not use the controls'];
     const { pathname, searchParams } = new URL(url!, 'http://localhost');
     const control = method === 'POST' ? controls[pathname] : undefined;
-    if (control === undefined) return [404, 'POST to /expire?name=NAME, /disconnect or /reconnect'];
+    if (control === undefined) {
+      return [404, 'POST to /expire?name=NAME, /make-due?name=NAME, /disconnect or /reconnect'];
+    }
     await control(searchParams);
     return [200, 'OK'];
   }
