@@ -362,3 +362,187 @@ tests:
             exp_annotations:
               summary: The last snapshot is more than 26 hours old.
               description: Check the backup job. This rule is silent until the first snapshot.
+  # The job "anonymous" is scraped without the series that have names.
+  - interval: 1m
+    input_series:
+      - series: 'lockstep_job_failed{job="bad",instance="a",name="report"}'
+        values: 1x60
+      - series: 'lockstep_job_failed{job="bad",instance="a",name="other"}'
+        values: 0x60
+      - series: 'lockstep_jobs_failed{job="bad",instance="a"}'
+        values: 1x60
+      - series: 'lockstep_jobs_failed{job="anonymous",instance="a"}'
+        values: 1x60
+      - series: 'lockstep_job_failed{job="good",instance="a",name="report"}'
+        values: 0x29 1x30
+      - series: 'lockstep_jobs_failed{job="good",instance="a"}'
+        values: 0x29 1x30
+    alert_rule_test:
+      - alertname: LockstepJobFailed
+        eval_time: 30m
+        exp_alerts:
+          - exp_labels: { severity: warning, job: bad, name: report }
+            exp_annotations:
+              summary: report has given up a run, or keeps failing.
+              description: For the error, run lockstep jobs show NAME.
+              runbook: docs/operations/jobs.md#a-job-has-failed
+          - exp_labels: { severity: warning, job: anonymous }
+            exp_annotations:
+              summary: A job has given up a run, or keeps failing.
+              description: For the error, run lockstep jobs show NAME.
+              runbook: docs/operations/jobs.md#a-job-has-failed
+  - interval: 1m
+    input_series:
+      - series: 'lockstep_job_overdue{job="bad",instance="a",name="report"}'
+        values: 1x60
+      - series: 'lockstep_job_overdue{job="bad",instance="a",name="other"}'
+        values: 0x60
+      - series: 'lockstep_jobs_overdue{job="bad",instance="a"}'
+        values: 1x60
+      - series: 'lockstep_jobs_overdue{job="anonymous",instance="a"}'
+        values: 1x60
+      - series: 'lockstep_job_overdue{job="good",instance="a",name="report"}'
+        values: 0x29 1x30
+      - series: 'lockstep_jobs_overdue{job="good",instance="a"}'
+        values: 0x29 1x30
+    alert_rule_test:
+      - alertname: LockstepJobOverdue
+        eval_time: 30m
+        exp_alerts:
+          - exp_labels: { severity: warning, job: bad, name: report }
+            exp_annotations:
+              summary: report has not begun a run that is due.
+              description: For the cause, run lockstep doctor.
+              runbook: docs/operations/jobs.md#a-job-does-not-run
+          - exp_labels: { severity: warning, job: anonymous }
+            exp_annotations:
+              summary: A job has not begun a run that is due.
+              description: For the cause, run lockstep doctor.
+              runbook: docs/operations/jobs.md#a-job-does-not-run
+  - interval: 1m
+    input_series:
+      - series: 'lockstep_job_long_running{job="bad",instance="a",name="report"}'
+        values: 1x60
+      - series: 'lockstep_job_long_running{job="bad",instance="a",name="other"}'
+        values: 0x60
+      - series: 'lockstep_jobs_long_running{job="bad",instance="a"}'
+        values: 1x60
+      - series: 'lockstep_jobs_long_running{job="anonymous",instance="a"}'
+        values: 1x60
+      - series: 'lockstep_job_long_running{job="good",instance="a",name="report"}'
+        values: 0x29 1x30
+      - series: 'lockstep_jobs_long_running{job="good",instance="a"}'
+        values: 0x29 1x30
+    alert_rule_test:
+      - alertname: LockstepJobHung
+        eval_time: 30m
+        exp_alerts:
+          - exp_labels: { severity: warning, job: bad, name: report }
+            exp_annotations:
+              summary: report runs for far longer than usual.
+              description: Check its holder. To end the run, use lockstep jobs stop NAME.
+              runbook: docs/operations/jobs.md#a-run-hangs
+          - exp_labels: { severity: warning, job: anonymous }
+            exp_annotations:
+              summary: A job runs for far longer than usual.
+              description: Check its holder. To end the run, use lockstep jobs stop NAME.
+              runbook: docs/operations/jobs.md#a-run-hangs
+  - interval: 1m
+    input_series:
+      - series: 'lockstep_job_no_instance{job="bad",instance="a",name="report"}'
+        values: 1x60
+      - series: 'lockstep_job_no_instance{job="bad",instance="a",name="other"}'
+        values: 0x60
+      - series: 'lockstep_jobs_no_instance{job="bad",instance="a"}'
+        values: 1x60
+      - series: 'lockstep_jobs_no_instance{job="anonymous",instance="a"}'
+        values: 1x60
+      - series: 'lockstep_job_no_instance{job="good",instance="a",name="report"}'
+        values: 0x29 1x30
+      - series: 'lockstep_jobs_no_instance{job="good",instance="a"}'
+        values: 0x29 1x30
+    alert_rule_test:
+      - alertname: LockstepJobUnserved
+        eval_time: 30m
+        exp_alerts:
+          - exp_labels: { severity: warning, job: bad, name: report }
+            exp_annotations:
+              summary: report has no instance.
+              description: Start one before the job is due. Run lockstep doctor.
+              runbook: docs/operations/jobs.md#a-job-does-not-run
+          - exp_labels: { severity: warning, job: anonymous }
+            exp_annotations:
+              summary: A job has no instance.
+              description: Start one before the job is due. Run lockstep doctor.
+              runbook: docs/operations/jobs.md#a-job-does-not-run
+  - interval: 1m
+    input_series:
+      - series: 'lockstep_group_partitions_unheld{job="bad",instance="a",name="report"}'
+        values: 1x60
+      - series: 'lockstep_group_partitions_unheld{job="bad",instance="a",name="other"}'
+        values: 0x60
+      - series: 'lockstep_partitions_unheld{job="bad",instance="a"}'
+        values: 1x60
+      - series: 'lockstep_partitions_unheld{job="anonymous",instance="a"}'
+        values: 1x60
+      - series: 'lockstep_group_partitions_unheld{job="good",instance="a",name="report"}'
+        values: 0x29 1x30
+      - series: 'lockstep_partitions_unheld{job="good",instance="a"}'
+        values: 0x29 1x30
+    alert_rule_test:
+      - alertname: LockstepPartitionsUnserved
+        eval_time: 30m
+        exp_alerts:
+          - exp_labels: { severity: warning, job: bad, name: report }
+            exp_annotations:
+              summary: report has partitions without a holder.
+              description: For the instances and their errors, run lockstep groups.
+              runbook: docs/operations/jobs.md#partitions-are-not-served
+          - exp_labels: { severity: warning, job: anonymous }
+            exp_annotations:
+              summary: A group has partitions without a holder.
+              description: For the instances and their errors, run lockstep groups.
+              runbook: docs/operations/jobs.md#partitions-are-not-served
+  - interval: 1m
+    input_series:
+      - series: 'lockstep_group_partitions_failing{job="bad",instance="a",name="report"}'
+        values: 1x60
+      - series: 'lockstep_group_partitions_failing{job="bad",instance="a",name="other"}'
+        values: 0x60
+      - series: 'lockstep_partitions_failing{job="bad",instance="a"}'
+        values: 1x60
+      - series: 'lockstep_partitions_failing{job="anonymous",instance="a"}'
+        values: 1x60
+      - series: 'lockstep_group_partitions_failing{job="good",instance="a",name="report"}'
+        values: 0x29 1x30
+      - series: 'lockstep_partitions_failing{job="good",instance="a"}'
+        values: 0x29 1x30
+    alert_rule_test:
+      - alertname: LockstepPartitionsFailing
+        eval_time: 30m
+        exp_alerts:
+          - exp_labels: { severity: warning, job: bad, name: report }
+            exp_annotations:
+              summary: report has partitions that fail at every instance.
+              description: For the errors, run lockstep groups.
+              runbook: docs/operations/jobs.md#partitions-are-not-served
+          - exp_labels: { severity: warning, job: anonymous }
+            exp_annotations:
+              summary: A group has partitions that fail at every instance.
+              description: For the errors, run lockstep groups.
+              runbook: docs/operations/jobs.md#partitions-are-not-served
+  - interval: 1m
+    input_series:
+      - series: 'lockstep_alarms{job="bad",instance="a",alarm="job-gap"}'
+        values: 1x60
+      - series: 'lockstep_alarms{job="good",instance="a",alarm="instance-sick"}'
+        values: 1 stale
+    alert_rule_test:
+      - alertname: LockstepWorkAlarm
+        eval_time: 30m
+        exp_alerts:
+          - exp_labels: { severity: warning, job: bad, alarm: job-gap }
+            exp_annotations:
+              summary: The alarm job-gap is active.
+              description: For the job or the instance, run lockstep doctor.
+              runbook: docs/operations/jobs.md

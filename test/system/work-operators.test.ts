@@ -62,19 +62,27 @@ it('shows jobs and groups, and reports those that nobody serves', async () => {
   await Promise.all(['a/done', 'a/broken', 'a/busy', 'a/left'].map((name) => plant(name)));
   await plant('a/ahead', { after: Date.now() + DAY });
   for (const key of ['a/x.job/record', 'a/x.group/plan']) await client.put(key, 'null');
-  // These few bytes must not cost each member a list of 65,536 partitions.
-  await client.put('a/y.group/plan', '{"partitions":65536,"shares":{}}');
-  for (let at = 0; at < 5; at++) {
-    await client.withLock('filler', (hold) =>
-      hold.commit(Array.from({ length: 100 }, (_, one) => ({ put: `a/c${at}-${one}`, value: '' }))),
-    );
-  }
+  const soon = { after: DUE, next: DUE + YEAR.every, reading: DUE + YEAR.every };
+  const past = { due: DUE, attempt: 1, failures: 1, outcome: 'failed', endedAt: DUE + 1000 };
+  await plant('a/lonely', soon);
+  await plant('a/of-0.11.0', { after: DUE, next: soon.next });
+  await plant('a/restored', { ...soon, gap: { from: DUE, to: DUE } });
+  await plant('a/paused', { last: past });
+  await output(['jobs', 'pause', 'a/paused']);
+  await client.lock('a/slow.job/run', { ttl: 120_000 });
+  const begun = { ...past, failures: 0, outcome: 'running', startedAt: Date.now() - DAY };
+  await plant('a/slow', { run: begun, last: { ...past, outcome: 'succeeded' } });
+  // These come first by name, and must not take the troubled jobs' series.
+  for (let at = 0; at < 200; at++) await plant(`0/${at}`, { after: DUE, next: soon.next });
   const options = { ...YEAR, owner: 'web-1', attempts: 1 };
   const calls = [
     service.schedule('a/done', options, () => undefined),
     service.schedule('a/broken', options, () => Promise.reject(new Error('as planned'))),
     service.schedule('a/busy', options, untilStopping),
     service.share('a/orders', { partitions: 4, owner: 'web-1', value: '\x1b[2J' }, untilStopping),
+    service.share('b/wrong', { partitions: 1, owner: 'web-2' }, () =>
+      Promise.reject(new Error('no such table')),
+    ),
   ];
   await client.put('a/retired.group/plan', '{"partitions":3,"shares":{"gone":[0,1,2]}}');
   const next = DUE + YEAR.every;
@@ -87,6 +95,11 @@ it('shows jobs and groups, and reports those that nobody serves', async () => {
         { name: 'a/busy', state: 'running', holder: { owner: 'web-1' }, run: { due: DUE } },
         { name: 'a/done', state: 'waiting', next, last: { due: DUE, outcome: 'succeeded' } },
         { name: 'a/left', state: 'overdue' },
+        { name: 'a/lonely', state: 'no-instance' },
+        { name: 'a/of-0.11.0', state: 'waiting' },
+        { name: 'a/paused', state: 'paused' },
+        { name: 'a/restored', state: 'waiting' },
+        { name: 'a/slow', state: 'long-running', usualMs: 1000 },
       ],
       groups: [
         { name: 'a/orders', instances: [{ partitions: [0, 1, 2, 3] }], unheld: [] },
@@ -100,23 +113,32 @@ it('shows jobs and groups, and reports those that nobody serves', async () => {
     new RegExp(`a/done +every 366 d +waiting +${utc(DUE)} +succeeded +- +${utc(next)}`),
   );
   expect(jobs).toMatch(/a\/busy .* running .* web-1/);
-  expect(groups).toMatch(/a\/orders +web-1 +\S+\[2J +4 of 4 +0-3\n/);
+  expect(groups).toMatch(/a\/orders +web-1 +\S+\[2J +\S+ +4 of 4 +0-3\n/);
   expect(groups).not.toContain('\x1b');
-  expect(groups).toMatch(/a\/retired +no holder +- +3 of 3 +0-2\n/);
+  expect(groups).toMatch(/a\/retired +no holder +- +- +3 of 3 +0-2\n/);
 
-  const gauges = async () =>
-    (await (await ask('/metrics')).text()).match(/^lockstep_(jobs|partitions).*/gm);
-  await expect
-    .poll(gauges, { interval: 250 })
-    .toEqual(
-      ['jobs 5', 'jobs_overdue 2', 'jobs_failed 1', 'partitions 7', 'partitions_unheld 3'].map(
-        (line) => `lockstep_${line}`,
-      ),
-    );
+  const gauges = async () => (await (await ask('/metrics')).text()).match(/^lockstep_.*/gm)!;
+  const expected = [
+    ...['jobs 210', 'jobs_overdue 2', 'jobs_failed 1', 'jobs_long_running 1', 'jobs_no_instance 1'],
+    ...['jobs_paused 1', 'partitions 8', 'partitions_failing 1', 'job_failed{name="a/broken"} 1'],
+    ...['job_long_running{name="a/slow"} 1', 'group_partitions_unheld{name="a/retired"} 3'],
+    'group_instances_sick{name="b/wrong"} 1',
+  ].map((line) => `lockstep_${line}`);
+  await expect.poll(gauges, { interval: 250 }).toEqual(expect.arrayContaining(expected));
+  const series = (await gauges()).filter((line) => line.startsWith('lockstep_job_failed{'));
+  expect(series).toHaveLength(200);
   const doctor = await output(['doctor']);
-  expect(doctor).toMatch(/'a\/ahead' is recorded as done .* 1 more. \[job-overdue\]/);
-  expect(doctor).toMatch(/'a\/broken' gave up .* \[job-failed\]/);
-  expect(doctor).toMatch(/'a\/retired', 3 of 3 partitions have no holder. \[partition-unheld\]/);
+  expect(doctor).toMatch(/'a\/ahead' is recorded as done .*\n.*\n.*lockstep jobs reset a\/ahead/);
+  expect(doctor).toMatch(/'a\/left' has not begun .*: no instance runs it. \[job-overdue\]/);
+  expect(doctor).toMatch(/'a\/broken' gave up .*as planned'. \[job-failed\]/);
+  expect(doctor).toMatch(/'a\/lonely', due at \S+ \[job-no-instance\]/);
+  expect(doctor).toMatch(/'a\/slow' has been running .* \[job-long-running\]\n.*jobs stop a\/slow/);
+  expect(doctor).toMatch(
+    /'a\/restored' .* \[job-gap\]\n.*jobs run a\/restored --from .*jobs reset/,
+  );
+  expect(doctor).toMatch(/'b\/wrong', all work of 'web-2' fails: .*table'. \[instance-sick\]/);
+  expect(doctor).toMatch(/'b\/wrong', the work on partition 0 fails .* \[partition-failing\]/);
+  expect(doctor).toMatch(/'a\/retired', 3 of 3 partitions have no holder.* \[partition-unheld\]/);
   await output(/`lockstep (del a\/retired[^`]*)`/.exec(doctor)![1]!.split(' '));
   expect((await listed('a/retired')).groups).toEqual([]);
   await service.close();

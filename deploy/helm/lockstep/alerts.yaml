@@ -150,3 +150,72 @@ groups:
         annotations:
           summary: The last snapshot is more than 26 hours old.
           description: Check the backup job. This rule is silent until the first snapshot.
+      # A total stands in for the names if this Prometheus may not read them.
+      - alert: LockstepJobFailed
+        expr: |
+          max by (job, name) (lockstep_job_failed) > 0
+          or on (job) max by (job) (lockstep_jobs_failed) > 0
+        for: 1m
+        labels: { severity: warning }
+        annotations:
+          summary: '{{ or $labels.name "A job" }} has given up a run, or keeps failing.'
+          description: For the error, run lockstep jobs show NAME.
+          runbook: docs/operations/jobs.md#a-job-has-failed
+      - alert: LockstepJobOverdue
+        expr: |
+          max by (job, name) (lockstep_job_overdue) > 0
+          or on (job) max by (job) (lockstep_jobs_overdue) > 0
+        for: 2m
+        labels: { severity: warning }
+        annotations:
+          summary: '{{ or $labels.name "A job" }} has not begun a run that is due.'
+          description: For the cause, run lockstep doctor.
+          runbook: docs/operations/jobs.md#a-job-does-not-run
+      - alert: LockstepJobHung
+        expr: |
+          max by (job, name) (lockstep_job_long_running) > 0
+          or on (job) max by (job) (lockstep_jobs_long_running) > 0
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: '{{ or $labels.name "A job" }} runs for far longer than usual.'
+          description: Check its holder. To end the run, use lockstep jobs stop NAME.
+          runbook: docs/operations/jobs.md#a-run-hangs
+      - alert: LockstepJobUnserved
+        expr: |
+          max by (job, name) (lockstep_job_no_instance) > 0
+          or on (job) max by (job) (lockstep_jobs_no_instance) > 0
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: '{{ or $labels.name "A job" }} has no instance.'
+          description: Start one before the job is due. Run lockstep doctor.
+          runbook: docs/operations/jobs.md#a-job-does-not-run
+      - alert: LockstepPartitionsUnserved
+        expr: |
+          max by (job, name) (lockstep_group_partitions_unheld) > 0
+          or on (job) max by (job) (lockstep_partitions_unheld) > 0
+        for: 3m
+        labels: { severity: warning }
+        annotations:
+          summary: '{{ or $labels.name "A group" }} has partitions without a holder.'
+          description: For the instances and their errors, run lockstep groups.
+          runbook: docs/operations/jobs.md#partitions-are-not-served
+      - alert: LockstepPartitionsFailing
+        expr: |
+          max by (job, name) (lockstep_group_partitions_failing) > 0
+          or on (job) max by (job) (lockstep_partitions_failing) > 0
+        for: 3m
+        labels: { severity: warning }
+        annotations:
+          summary: '{{ or $labels.name "A group" }} has partitions that fail at every instance.'
+          description: For the errors, run lockstep groups.
+          runbook: docs/operations/jobs.md#partitions-are-not-served
+      - alert: LockstepWorkAlarm
+        expr: max by (job, alarm) (lockstep_alarms{alarm=~"job-gap|instance-sick"})
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: The alarm {{ $labels.alarm }} is active.
+          description: For the job or the instance, run lockstep doctor.
+          runbook: docs/operations/jobs.md

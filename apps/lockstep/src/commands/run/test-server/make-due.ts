@@ -42,7 +42,12 @@ export async function makeDue(source: WorkSource, name: string): Promise<void> {
     const stored = source.keys().get(key);
     const control = { ...(jobControlOf(stored) ?? NO_CONTROL), requests: [{ due }] };
     const value = utf8Bytes(JSON.stringify(jobControlFields(control)));
-    const command = store.encode(replica.state, { key, value, ifRevision: undefined, keepsLease: false });
+    const command = store.encode(replica.state, {
+      key,
+      value,
+      ifRevision: undefined,
+      keepsLease: false,
+    });
     if ('refused' in command) throw failure(command.refused);
     const outcome = await submitted(replica, command);
     if (outcome.kind === 'void') throw failure(outcome.reason);
