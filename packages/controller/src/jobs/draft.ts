@@ -55,7 +55,10 @@ export const nextOf = (record: JobRecord, schedule: Schedule): Due =>
 
 /** No time up to `due` will get a new run. */
 export function pass(draft: Draft, schedule: Schedule, due: Due): void {
-  const { time: next, reading } = dueAfter(schedule, due);
+  const { time: next, reading: found } = dueAfter(schedule, due);
+  // Operators know a job of 0.11.0's libraries by a record without it, also after a restore.
+  const isOld = draft.offers.length === 0 && draft.record.reading === undefined;
+  const reading = isOld ? undefined : found;
   draft.record = { ...draft.record, schedule: schedule.text, after: due.time, next, reading };
 }
 
