@@ -133,7 +133,7 @@ it('refuses what could have no effect, and writes nothing', async () => {
     const error = expect.stringMatching(why);
     expect(await api('job', { name: 'idle', ...body })).toMatchObject({ status, error });
   }
-  expect(await client.get('idle.job/control')).toBeUndefined();
+  expect(await client.get('idle.job/control')).toBeNull();
 
   const ask = (days: number) =>
     api('job', { action: 'run', name: 'idle', due: TODAY - days * DAY });
@@ -147,7 +147,7 @@ it('refuses what could have no effect, and writes nothing', async () => {
   expect(await run('jobs', 'stop', 'idle')).toContain('Dropped 100');
 });
 
-it('repairs a job that is recorded ahead, and keeps no skipped times that were asked for', async () => {
+it('repairs a job that is ahead, and forgets a gap that was asked for', async () => {
   const client = await open();
   await plant(client, 'ahead', { after: TODAY + 9 * DAY, next: TODAY + 10 * DAY });
   await reaches('ahead', { state: 'ahead' });
@@ -225,7 +225,8 @@ it('shows a job of 0.11.0 by its former lock, and says that it does not obey', a
 it('lets a tenant act on its own names only, within its quota', async () => {
   await plant(await open(), 'theirs', { after: TODAY, next: TODAY + DAY });
   const { secret } = await api('tenants', { action: 'add', name: 'pay' });
-  void (await open(secret)).schedule('pay/report', YEARLY, () => undefined);
+  const tenant = await open(secret);
+  void tenant.schedule('pay/report', YEARLY, () => undefined);
   await reaches('pay/report', { state: 'waiting' });
   const ask = (path: string, body?: object) => api(path, body, secret);
   for (const name of ['theirs', 'absent']) {
@@ -242,7 +243,9 @@ it('lets a tenant act on its own names only, within its quota', async () => {
   expect(JSON.stringify(drains)).not.toContain('hidden');
   const pause = { action: 'pause', name: 'pay/report' };
   expect(await ask('job', pause)).toMatchObject({ job: { state: 'paused' } });
-  await api('tenants', { action: 'set', name: 'pay', quotaBytes: 1 });
+  await tenant.put('pay/data', 'x'.repeat(2 ** 20));
+  const lowered = await api('tenants', { action: 'set', name: 'pay', quotaBytes: 2 ** 20 });
+  expect(lowered).toMatchObject({ status: 200 });
   expect(await ask('job', { ...pause, action: 'run' })).toMatchObject({ status: 507 });
 });
 

@@ -73,7 +73,8 @@ it('shows jobs and groups, and reports those that nobody serves', async () => {
   const begun = { ...past, failures: 0, outcome: 'running', startedAt: Date.now() - DAY };
   await plant('a/slow', { run: begun, last: { ...past, outcome: 'succeeded' } });
   // These come first by name, and must not take the troubled jobs' series.
-  for (let at = 0; at < 200; at++) await plant(`0/${at}`, { after: DUE, next: soon.next });
+  const calm = { after: DUE, next: soon.next };
+  await Promise.all(Array.from({ length: 200 }, (_, at) => plant(`0/${at}`, calm)));
   const options = { ...YEAR, owner: 'web-1', attempts: 1 };
   const calls = [
     service.schedule('a/done', options, () => undefined),
@@ -154,9 +155,9 @@ it('confines a tenant to its own jobs and groups', async () => {
     tenant.schedule('pay/report', YEAR, () => undefined),
     tenant.share('pay/orders', { partitions: 2 }, untilStopping),
   ];
-  await expect(tenant.schedule('other', YEAR, () => undefined)).rejects.toThrow(/permission/);
+  await expect(tenant.schedule('other', YEAR, () => undefined)).rejects.toThrow(/needs the right/);
   await expect(tenant.share('other', { partitions: 2 }, untilStopping)).rejects.toThrow(
-    /permission/,
+    /needs the right/,
   );
   const headers = { authorization: `Bearer ${secret}` };
   const own = async () =>

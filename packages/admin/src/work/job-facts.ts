@@ -50,15 +50,6 @@ const queueOf = (keys: readonly Stored[]): Contender[] =>
     .map(({ value, createRevision: token }) => ({ owner: ownerIn(value), token }))
     .sort((a, b) => a.token - b.token);
 
-/**
- * Only the controller writes `reading`. A reset or a restore adds it to any record, so a job with
- * a past also needs an attempt in its history, which the libraries of 0.11.0 do not keep.
- */
-function hasHadOffers(keys: Keys, folder: Folder, { reading, last, gap }: JobRecord): boolean {
-  if (reading === undefined) return false;
-  return (last ?? gap) === undefined || keys.under(folder + PART.history, 1).length > 0;
-}
-
 /** Undefined unless the folder has a job's record. */
 export const jobFactsOf = cached((keys, folder): JobFacts | undefined => {
   const stored = keys.get(folder + PART.record);
@@ -72,7 +63,8 @@ export const jobFactsOf = cached((keys, folder): JobFacts | undefined => {
     control: jobControlOf(keys.get(folder + PART.control)) ?? NO_CONTROL,
     offers,
     rivals: queueOf(queue.filter(({ key }) => !key.startsWith(folder + PART.jobOrders))),
-    isOld: offers.length === 0 && !hasHadOffers(keys, folder, record),
+    // Only the controller writes a reading, and only for a job that has had an offer.
+    isOld: offers.length === 0 && record.reading === undefined,
   };
 });
 
