@@ -7,7 +7,7 @@ import { filesOf, TAGS } from './test/support/tags.js';
 import { WORKER_FLAGS } from './test/support/v8-flags.ts';
 
 const isOneProject = process.argv.filter((word) => word.startsWith('--project')).length === 1;
-/** Long runs measure times, so their projects do not run side by side. */
+/** The search puts clients with time limits under heavy load, so its files run in turn. */
 const isPooled = !isOneProject && process.env.LOCKSTEP_LONG !== '1';
 
 // Node gets these too, so `import` is not listed: `require` would load packages' ES modules.
@@ -40,7 +40,9 @@ const computing: TestUserConfig = {
   execArgv: [...WORKER_FLAGS],
   maxWorkers: availableParallelism(),
   isolate: false,
-  setupFiles: ['test/support/costly-invariants.ts'],
+  setupFiles: ['processor-time', 'costly-invariants', 'property-seed'].map(
+    (name) => `test/support/${name}.ts`,
+  ),
   // How long a busy machine may take to let a thing happen; a quiet one does not wait.
   expect: { poll: { timeout: 30_000, interval: 5 } },
 };
@@ -65,16 +67,11 @@ const processes = (alone: number): TestUserConfig => ({
   env: { ETCDCTL_API: '3', ETCDCTL_DIAL_TIMEOUT: '30s', ETCDCTL_COMMAND_TIMEOUT: '60s' },
 });
 
-/** Folders to leave out, such as the packages that scripts/nx/executor.js does not ask for. */
-const LEFT_OUT = process.env.LOCKSTEP_TEST_EXCEPT?.match(/[^,]+/g) ?? [];
-delete process.env.LOCKSTEP_TEST_EXCEPT;
-
 /** A project's name, and its files in this mode. */
 const named = (name: string, mode: string): TestUserConfig => ({
   name,
   include: filesOf(mode).flatMap(({ file, project }) => (project === name ? file : [])),
   tags: Object.entries(TAGS).map(([name, description]) => ({ name, description })),
-  exclude: LEFT_OUT.map((root) => `${root}/**`),
 });
 
 const QUICK_NOTE =
@@ -111,7 +108,7 @@ export default defineConfig(({ mode }) => ({
         testTimeout: 3_600_000,
       }),
       onBuild({ ...named('system', mode), ...processes(2) }),
-      onBuild({ ...named('interop', mode), ...processes(mode === 'short' ? 4 : 1) }),
+      onBuild({ ...named('interop', mode), ...processes(1) }),
       onBuild({ ...named('load', mode), ...processes(1) }),
     ],
   },

@@ -1,4 +1,4 @@
-// Sums up the reports that `.ci/run` has collected in a folder, and checks what no single part can.
+// Sums up the reports that `.ci/run` or `.ci/all` has collected, and checks what no single part can.
 // The last line is "N passed, N failed".
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { join, relative } from 'node:path';
@@ -47,7 +47,7 @@ printHighest('The slowest files, from their first test to their last', files);
 // See test/support/processor-time.ts.
 const costs = readFileSync(join(folder, 'tally/processor-time'), { encoding: 'utf8', flag: 'a+' });
 printHighest(
-  'The files with processes that took the most processor time',
+  'The files that took the most processor time',
   [...costs.matchAll(/^(\S+) (.*)/gm)].map(([, seconds, name]) => ({
     name,
     seconds: Number(seconds),

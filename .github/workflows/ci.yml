@@ -3,7 +3,9 @@ name: CI
 on:
   push:
     branches: [main]
+    tags: ["v*"]
   pull_request:
+  workflow_dispatch:
 
 permissions:
   contents: read
@@ -15,7 +17,8 @@ concurrency:
 jobs:
   ci:
     runs-on: ubuntu-24.04
-    timeout-minutes: 60
+    # A new runner first installs and builds the third-party programs.
+    timeout-minutes: 120
     # .ci/install-clients needs root on Debian 12. Some tests mount disks and create namespaces.
     container:
       image: node:26-bookworm
@@ -45,4 +48,5 @@ jobs:
           apt-get install -y -q --no-install-recommends iproute2
           micromamba create -q -y -p /opt/languages -c conda-forge python=3.15 pip openjdk=25
           echo /opt/languages/bin >>"$GITHUB_PATH"
-      - run: .ci/run
+      # A release's tag, or a start by hand, gets all checks for a release.
+      - run: ${{ (github.ref_type == 'tag' || github.event_name == 'workflow_dispatch') && '.ci/all' || '.ci/run' }}

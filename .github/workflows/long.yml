@@ -1,4 +1,4 @@
-name: Long checks
+name: The search
 
 on:
   schedule:
@@ -14,7 +14,8 @@ concurrency:
 jobs:
   list:
     runs-on: ubuntu-24.04
-    timeout-minutes: 5
+    timeout-minutes: 15
+    container: node:26-bookworm
     outputs:
       parts: ${{ steps.list.outputs.parts }}
     steps:
@@ -23,7 +24,8 @@ jobs:
           persist-credentials: false
       - id: list
         run: |
-          parts=$(.ci/long --list | jq -Rnc '[inputs]')
+          .ci/long --list >parts.txt
+          parts=$(node -p "JSON.stringify(fs.readFileSync('parts.txt', 'utf8').match(/.+/g))")
           echo "parts=$parts" >>"$GITHUB_OUTPUT"
 
   run:
@@ -35,7 +37,7 @@ jobs:
         part: ${{ fromJSON(needs.list.outputs.parts) }}
     # The kubelet needs cgroup v1. The variable names a runner that has it.
     runs-on: ${{ matrix.part == 'kubernetes' && vars.KUBERNETES_RUNNER || 'ubuntu-24.04' }}
-    timeout-minutes: 300
+    timeout-minutes: 360
     # The same container as in ci.yml.
     container:
       image: node:26-bookworm
@@ -65,9 +67,8 @@ jobs:
           apt-get install -y -q --no-install-recommends iproute2
           micromamba create -q -y -p /opt/languages -c conda-forge python=3.15 pip openjdk=25
           echo /opt/languages/bin >>"$GITHUB_PATH"
-      # At full size.
       - run: .ci/long "$PART"
-      # It includes the replay file of each seed that failed.
+      # It has each run's seed, and the replay file of each seed that failed.
       - uses: actions/upload-artifact@v4
         if: always()
         with:

@@ -4,6 +4,7 @@ import { spawnSync } from 'node:child_process';
 import { existsSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { filesOf } from '../../test/support/tags.js';
 import { ROOT } from '../workspace.js';
 import { failedRoots } from './failures.js';
 
@@ -29,11 +30,14 @@ function test(names, options, { projectsConfigurations }) {
     ...process.env,
     // nx forces colours, which would change the output that tests compare.
     FORCE_COLOR: undefined,
-    // These are left out, so that a file outside every project still runs.
-    LOCKSTEP_TEST_EXCEPT: others.join(),
     LOCKSTEP_TEST_FAILURES: list,
   };
-  const args = ['node_modules/vitest/vitest.mjs', 'run', '--mode=quick'];
+  // The other projects are left out, so that a file outside every project still runs.
+  const chosen = filesOf('quick')
+    .map(({ file }) => file)
+    .filter((file) => !others.some((root) => file.startsWith(`${root}/`)));
+  const filters = others.length === 0 ? [] : chosen.map((file) => join(ROOT, file));
+  const args = ['node_modules/vitest/vitest.mjs', 'run', '--mode=quick', ...filters];
   const { status } = spawnSync(process.execPath, args, { cwd: ROOT, env, stdio: ['ignore', 1, 2] });
   const files = existsSync(list) ? JSON.parse(readFileSync(list, 'utf8')) : [];
   rmSync(directory, { recursive: true });

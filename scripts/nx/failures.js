@@ -2,7 +2,7 @@
 import { writeFileSync } from 'node:fs';
 
 /**
- * A Vitest reporter that ends the output with a line for each failure, which `.ci/all` shows. It
+ * A Vitest reporter that ends the output with a line for each failure. It
  * writes their files to `path`, except after an unhandled error or an interruption, which belong to
  * no one file.
  * @param {string | undefined} path

@@ -1,6 +1,6 @@
 // Gives each project that has quick tests a cached `test` target.
 import { join, posix } from 'node:path';
-import { describeFile, testFiles } from '../../test/support/tags.js';
+import { filesOf } from '../../test/support/tags.js';
 import { readManifest } from '../workspace.js';
 import { TestInputs } from './test-inputs.js';
 
@@ -17,7 +17,7 @@ function addTargets(manifests, _, { workspaceRoot }) {
   const inputs = new TestInputs(workspaceRoot, projects);
   return projects.flatMap((project) => {
     const { root } = project;
-    const tests = testFiles(root).filter((file) => describeFile(file).tags.includes('quick'));
+    const tests = filesOf('quick').flatMap(({ file }) => (file.startsWith(`${root}/`) ? file : []));
     if (tests.length === 0) return [];
     const files = inputs.of(project, [...tests, SETUP]);
     // The command reads these at run time.

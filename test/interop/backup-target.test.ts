@@ -1,4 +1,5 @@
 // The backup's S3 target against moto, and its encryption against the `age` command.
+
 import { execFileSync } from 'node:child_process';
 import { createHash, randomBytes } from 'node:crypto';
 import { once } from 'node:events';
@@ -12,6 +13,7 @@ import { lockstepJson } from '../../apps/lockstep/test/run-command.ts';
 import { decryptWith, encryptTo, openTarget, readAll } from '../../packages/backup/src/index.ts';
 import { testTarget } from '../../packages/backup/test/target-suite.ts';
 import { closedAddress } from '../support/ports.ts';
+import { isLong } from '../support/rounds.ts';
 import {
   type S3Server,
   s3Environment,
@@ -46,7 +48,7 @@ describe.runIf(testsWithS3)('S3', () => {
   });
 });
 
-describe.runIf(testsWithMinio)('MinIO with a default Object Lock retention', () => {
+describe.runIf(isLong && testsWithMinio)('MinIO with a default Object Lock retention', () => {
   let s3: S3Server;
   let prefixes = 0;
   beforeAll(async () => {

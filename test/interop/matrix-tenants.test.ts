@@ -1,5 +1,4 @@
 // @module-tag search
-// @module-tag long
 
 // The etcd and Consul libraries of the lock matrix work within a tenant's names, after `auth enable`.
 

@@ -1,5 +1,4 @@
-// @module-tag release
-// @module-tag long
+// @module-tag search
 
 import { execFileSync } from 'node:child_process';
 import { cpSync, mkdtempSync, rmSync } from 'node:fs';

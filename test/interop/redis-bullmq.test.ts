@@ -1,6 +1,4 @@
-// @module-tag release
-// @module-tag long
-// @module-tag alone
+// @module-tag search
 
 import type { ChildProcess } from 'node:child_process';
 import { createInterface } from 'node:readline';

@@ -1,3 +1,5 @@
+// @module-tag release
+
 import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
 import { connect } from 'node:net';

@@ -1,6 +1,4 @@
-// @module-tag release
-// @module-tag long
-// @module-tag alone
+// @module-tag search
 
 // The libraries' scripts whose work grows with use, at 20,000 items and with the default budget.
 import { execFile } from 'node:child_process';

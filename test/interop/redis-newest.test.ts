@@ -1,10 +1,8 @@
 // @module-tag release
-// @module-tag long
 
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { isLong } from '../support/rounds.ts';
 import { TOOLS } from '../support/tools.ts';
 import { testsWithFile } from './consul/servers.ts';
 import { expectPayloadsToGo } from './redis/payloads.ts';
@@ -44,7 +42,7 @@ const shown = (entry: string) => JSON.stringify(replyOf(entry).slice(0, -2).slic
 
 for (const { name, program, lacks } of SERVERS) {
   const path = join(TOOLS, name, 'bin', program);
-  describe.runIf(isLong && testsWithFile(path))(`raw replies are those of ${name}`, () => {
+  describe.runIf(testsWithFile(path))(`raw replies are those of ${name}`, () => {
     let newest: RedisTarget;
     let older: RedisTarget;
     let ours: RedisTarget[] = [];

@@ -1,5 +1,4 @@
-// @module-tag release
-// @module-tag long
+// @module-tag search
 
 // A pipeline loses only its end, also after its library has reconnected and retried.
 import { expect, it, onTestFinished } from 'vitest';

@@ -1,4 +1,5 @@
 // @module-tag release
+// @module-tag first
 
 // Builds the manual, which fails on a dead link, and reads it in Chromium.
 import type { ChildProcess } from 'node:child_process';

@@ -1,5 +1,4 @@
-// @module-tag release
-// @module-tag long
+// @module-tag search
 
 // 1,000 services with a TTL of 10 s on three members, and a blocking health query for each.
 import { Agent, request } from 'node:http';

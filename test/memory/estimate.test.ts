@@ -1,5 +1,4 @@
-// @module-tag release
-// @module-tag long
+// @module-tag search
 
 import { afterEach, describe, expect, it } from 'vitest';
 import { Cluster, type Member } from '../support/cluster.ts';

@@ -1,5 +1,4 @@
-// @module-tag release
-// @module-tag long
+// @module-tag search
 
 import { etcdApi } from '@lockstep/adapter-etcd';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';

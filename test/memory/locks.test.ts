@@ -1,6 +1,4 @@
-// @module-tag release
-// @module-tag long
-// @module-tag timed
+// @module-tag search
 
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { Cluster } from '../support/cluster.ts';

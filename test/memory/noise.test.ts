@@ -1,6 +1,4 @@
-// @module-tag release
-// @module-tag long
-// @module-tag timed
+// @module-tag search
 
 import { execFile, execFileSync } from 'node:child_process';
 import { promisify } from 'node:util';

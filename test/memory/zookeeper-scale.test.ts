@@ -1,6 +1,4 @@
-// @module-tag release
-// @module-tag long
-// @module-tag timed
+// @module-tag search
 
 import { type ChildProcess, execFileSync, fork } from 'node:child_process';
 import { once } from 'node:events';

@@ -1,4 +1,4 @@
-// Tests read the manual's programs through this file, so that `.ci/long released-programs` can run
+// Tests read the manual's programs through this file, so that `.ci/all` can run
 // the same tests with the last release's programs.
 import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';

@@ -5,15 +5,13 @@ import { join } from 'node:path';
 import { startObjectStore } from '../../packages/fencing/examples/object-store.ts';
 import { freePort } from './ports.ts';
 import { spawnTied } from './processes.ts';
-import { isLong } from './rounds.ts';
 import { TOOLS } from './tools.ts';
 import { until } from './until.ts';
 
 const MINIO = join(TOOLS, 'minio', 'bin', 'minio');
 
-/** Only long runs install MinIO. */
-export const testsWithMinio: boolean =
-  isLong && (existsSync(MINIO) || process.env.CI !== undefined);
+/** `.ci/run` does not install MinIO. */
+export const testsWithMinio: boolean = existsSync(MINIO) || process.env.CI !== undefined;
 
 /** Whether tests with moto run: where it is installed, and in CI, where it has to be. */
 export const testsWithS3: boolean =
@@ -65,7 +63,7 @@ export async function startMinio({ objectLock = false } = {}): Promise<S3Server>
   const ended = once(server, 'exit');
   const isReady = async (): Promise<boolean> =>
     (await fetch(`${endpoint}/minio/health/cluster`).catch(() => undefined))?.ok === true;
-  await until(isReady, 60_000, () => 'MinIO did not start; run .ci/install-clients long');
+  await until(isReady, 60_000, () => 'MinIO did not start; run .ci/install-clients all');
   const { S3 } = await import('@aws-sdk/client-s3');
   const client = new S3({ endpoint, credentials, region: 'us-east-1', forcePathStyle: true });
   const Bucket = 'backups';

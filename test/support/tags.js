@@ -4,6 +4,8 @@
 import { readdirSync, readFileSync } from 'node:fs';
 import { join, posix } from 'node:path';
 
+/** @typedef {{ file: string, project: string, tags: string[] }} TestFile */
+
 const ROOT = join(import.meta.dirname, '../..');
 
 /** A file has one tier. The default is `quick` for a unit test, and `change` for any other. */
@@ -11,24 +13,23 @@ const TIERS = {
   quick: 'Runs in `npm test`. It needs only Node.js, and skips nothing.',
   change: 'Runs in `.ci/run`.',
   release: 'Runs in `.ci/all`, because it costs much and rarely breaks.',
-  search: 'Runs only at the full sizes of `.ci/long`.',
+  search: 'Runs in `.ci/long`, which sets LOCKSTEP_LONG=1.',
 };
 
 export const TAGS = {
   ...TIERS,
-  long: '`.ci/all` runs its long cases, with LOCKSTEP_LONG=1.',
-  timed: 'Reports figures, which `.ci/long targets` compares with their targets.',
-  manual: "Runs the manual's programs, also those of the last release.",
-  alone: 'Its clients have time limits under heavy load, so no other file runs beside it.',
+  manual: "Runs the manual's programs. `.ci/all` repeats it with those of the last release.",
   system: 'Starts processes, or changes its own, although it is in a package.',
   first: 'Takes long, so it starts first.',
+  long: 'Has no effect.',
+  timed: 'Has no effect.',
 };
 
 /**
  * All test files in a folder of the repository, relative to the repository.
- * @type {(folder?: string) => string[]}
+ * @type {(folder: string) => string[]}
  */
-export const testFiles = (folder = '') =>
+const testFiles = (folder) =>
   readdirSync(join(ROOT, folder), { withFileTypes: true })
     .filter(({ name }) => !/^(\..*|node_modules|dist)$/.test(name))
     .flatMap((entry) => {
@@ -46,13 +47,13 @@ function known(tag, place) {
 /** @type {(file: string, tags: string[]) => string} */
 function projectOf(file, tags) {
   if (file.startsWith('tools/simulator/test/')) return 'simulation';
-  if (/^test\/(chaos|memory)\//.test(file) || tags.includes('alone')) return 'load';
+  if (/^test\/(chaos|memory)\//.test(file)) return 'load';
   if (file.startsWith('test/interop/')) return 'interop';
   return file.startsWith('test/') || tags.includes('system') ? 'system' : 'unit';
 }
 
-/** @type {(file: string) => { file: string, project: string, tags: string[] }} */
-export function describeFile(file) {
+/** @type {(file: string) => TestFile} */
+function describeFile(file) {
   const lines = readFileSync(join(ROOT, file), 'utf8').matchAll(/^\/\/ @module-tag (.*)/gm);
   const tags = [...lines].map(([, tag = '']) => known(tag, file));
   const project = projectOf(file, tags);
@@ -62,17 +63,16 @@ export function describeFile(file) {
   return { file, project, tags };
 }
 
+/** @type {TestFile[] | undefined} */
+let all;
+
 /**
- * The files of a mode such as `release,no-long`, which have the first tag and lack the second.
- * Vitest's default mode, `test`, has all files.
- * @type {(mode: string) => ReturnType<typeof describeFile>[]}
+ * The files that have a tag. Vitest's default mode, `test`, has all files.
+ * @type {(mode: string) => TestFile[]}
  */
 export function filesOf(mode) {
-  const wishes = (mode === 'test' ? [] : mode.split(',')).map((word) => ({
-    tag: known(word.replace(/^no-/, ''), '--mode'),
-    isWanted: !word.startsWith('no-'),
-  }));
-  return testFiles()
-    .map(describeFile)
-    .filter(({ tags }) => wishes.every(({ tag, isWanted }) => tags.includes(tag) === isWanted));
+  all ??= testFiles('').map(describeFile);
+  if (mode === 'test') return all;
+  known(mode, '--mode');
+  return all.filter(({ tags }) => tags.includes(mode));
 }

@@ -3,7 +3,7 @@ import { randomUUID } from 'node:crypto';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 
-/** The folder for those files; `.ci/run` sets it. */
+/** The folder for those files; `.ci/run` and `.ci/all` set it. */
 export const TALLY: string | undefined = process.env.TEST_TALLY;
 
 export function tally(kind: 'cluster' | 'member'): void {

@@ -1,5 +1,3 @@
-// @module-tag long
-
 // @lockstep/client under faults: on three real members in the long run, otherwise in process.
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';

@@ -1,3 +1,5 @@
+// @module-tag release
+
 import { once } from 'node:events';
 import { get } from 'node:http';
 import { createInterface } from 'node:readline';

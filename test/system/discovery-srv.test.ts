@@ -1,3 +1,5 @@
+// @module-tag release
+
 import { createSocket } from 'node:dgram';
 import { once } from 'node:events';
 import { mkdtempSync, rmSync } from 'node:fs';

@@ -1,5 +1,4 @@
-// @module-tag release
-// @module-tag long
+// @module-tag search
 
 import { once } from 'node:events';
 import { readFileSync } from 'node:fs';

@@ -1,5 +1,3 @@
-// @module-tag long
-
 // Large requests at real members. Only the long run sends the largest ones.
 
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';

@@ -1,18 +1,16 @@
 // @module-tag release
-// @module-tag long
 
 import { expect, it } from 'vitest';
 import { s3Client, startObjectStore } from '../../packages/fencing/examples/object-store.ts';
 import { StaleTokenError, updateObject } from '../../packages/fencing/src/index.ts';
-import { isLong } from '../support/rounds.ts';
+import { testsWithS3 } from '../support/s3.ts';
 
 interface Stock {
   readonly books: number;
 }
 const sellOne = (stock: Stock | undefined): Stock => ({ books: stock!.books - 1 });
 
-// `.ci/install-clients` installs the store.
-it.runIf(isLong)(
+it.runIf(testsWithS3)(
   'a store that speaks S3 loses no change and refuses the stale holder',
   async () => {
     const store = await startObjectStore();

@@ -1,5 +1,4 @@
 // @module-tag release
-// @module-tag long
 
 import { spawnSync } from 'node:child_process';
 import { once } from 'node:events';
@@ -7,6 +6,7 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
+import { testsWithFile } from '../interop/consul/servers.ts';
 import { MAIN } from '../support/cluster.ts';
 import {
   DASHBOARD_QUERIES,
@@ -17,11 +17,11 @@ import {
 import { freePort, freePortRange } from '../support/ports.ts';
 import { memberEnvironment, spawnTied } from '../support/processes.ts';
 import { Redis } from '../support/redis.ts';
-import { isLong } from '../support/rounds.ts';
 import { TOOLS } from '../support/tools.ts';
 import { until } from '../support/until.ts';
 
 const program = (name: string) => join(TOOLS, 'prometheus/usr/bin', name);
+const isInstalled = testsWithFile(program('promtool'));
 
 function start(command: string, args: string[]) {
   const child = spawnTied(command, args, { stdio: 'ignore', env: memberEnvironment() });
@@ -32,7 +32,7 @@ function start(command: string, args: string[]) {
   });
 }
 
-it.runIf(isLong)('promtool accepts the alert rules, and they pass their tests', () => {
+it.runIf(isInstalled)('promtool accepts the alert rules, and they pass their tests', () => {
   for (const args of [
     ['check', 'rules', '--lint-fatal', RULES_FILE],
     ['test', 'rules', RULE_TESTS_FILE],
@@ -42,7 +42,7 @@ it.runIf(isLong)('promtool accepts the alert rules, and they pass their tests', 
   }
 });
 
-it.runIf(isLong)('every query works on a Prometheus that scrapes the demo', async () => {
+it.runIf(isInstalled)('every query works on a Prometheus that scrapes the demo', async () => {
   const directory = mkdtempSync(join(tmpdir(), 'lockstep-test-'));
   onTestFinished(() => rmSync(directory, { recursive: true, force: true }));
   const [base, port] = [await freePortRange(18), await freePort()];

@@ -1,5 +1,5 @@
 // What the last release's manual shows for Node.js still compiles against this build, except programs
-// with an upgrade step. `.ci/long released-programs` runs the complete programs, in all languages.
+// with an upgrade step. `.ci/all` also runs the complete programs.
 import { spawnSync } from 'node:child_process';
 import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';

@@ -1,5 +1,3 @@
-// @module-tag quick
-
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { BIN, Cluster } from '../support/cluster.ts';
 import { Etcd } from '../support/etcd.ts';

@@ -1,3 +1,5 @@
+// @module-tag release
+
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { Cluster } from '../support/cluster.ts';
 import { HeldSessions } from '../support/held-sessions.ts';

@@ -1,3 +1,5 @@
+// @module-tag release
+
 // The figures of docs/reference/limits.md. Each size works, a larger one is refused, and that is reported.
 
 import { readFileSync } from 'node:fs';

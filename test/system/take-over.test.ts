@@ -1,5 +1,3 @@
-// @module-tag quick
-
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { Cluster, type Member } from '../support/cluster.ts';
 import { Etcd } from '../support/etcd.ts';

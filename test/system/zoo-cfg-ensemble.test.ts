@@ -1,3 +1,5 @@
+// @module-tag release
+
 import { execFileSync } from 'node:child_process';
 import { rmSync } from 'node:fs';
 import { join } from 'node:path';

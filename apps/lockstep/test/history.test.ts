@@ -1,3 +1,5 @@
+// @module-tag change
+
 // `lockstep history` at one member.
 
 import type { Hold } from '@lockstep/admin/api';

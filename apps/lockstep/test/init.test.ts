@@ -1,3 +1,5 @@
+// @module-tag change
+
 import { X509Certificate } from 'node:crypto';
 import * as fs from 'node:fs';
 import { join } from 'node:path';

@@ -1,3 +1,5 @@
+// @module-tag change
+
 // Orders of writes that real clients cannot be made to produce on request.
 // test/interop/bridge/matrix/listing.ts compares the listing with the libraries themselves.
 import { listEtcdLocks } from '@lockstep/adapter-etcd';

@@ -1,3 +1,5 @@
+// @module-tag change
+
 // A program can use any key as a lock. The commands must not just say that such a lock is free.
 import { addTenant } from '@lockstep/tenants/testing';
 import { expect, it, onTestFinished } from 'vitest';

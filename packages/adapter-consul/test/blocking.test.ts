@@ -1,3 +1,5 @@
+// @module-tag change
+
 import { SINCE } from '@lockstep/model';
 import { encodeAdvanceRevision, encodeForceNewCluster } from '@lockstep/state-machine';
 import { describe, expect, it, onTestFinished } from 'vitest';

@@ -1,3 +1,5 @@
+// @module-tag change
+
 import { Metadata } from '@grpc/grpc-js';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { fromJson } from '../src/session/gateway/json-codec.ts';

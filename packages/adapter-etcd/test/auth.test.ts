@@ -1,3 +1,5 @@
+// @module-tag change
+
 import { connect } from 'node:http2';
 import { Metadata } from '@grpc/grpc-js';
 import { LocalCheckpoint } from '@lockstep/replica';

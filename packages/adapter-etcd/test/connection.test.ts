@@ -1,3 +1,5 @@
+// @module-tag change
+
 import { once } from 'node:events';
 import { type ClientHttp2Session, connect, constants } from 'node:http2';
 import { type AddressInfo, createServer, type Server, type Socket } from 'node:net';

@@ -1,3 +1,5 @@
+// @module-tag change
+
 import { on, once } from 'node:events';
 import { request as httpRequest, Server, type ServerResponse } from 'node:http';
 import { connect } from 'node:net';

@@ -1,3 +1,5 @@
+// @module-tag change
+
 import { once } from 'node:events';
 import { type ClientHttp2Session, connect } from 'node:http2';
 import { connect as connectTcp } from 'node:net';

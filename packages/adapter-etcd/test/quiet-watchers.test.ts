@@ -1,3 +1,5 @@
+// @module-tag change
+
 // History gives way to writes, and a watcher notices that only if it has missed a change.
 
 import { BinaryWriter, SINCE, writeCommandHead } from '@lockstep/model';

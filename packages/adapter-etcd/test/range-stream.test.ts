@@ -1,3 +1,5 @@
+// @module-tag change
+
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import type { KeyValue } from '../src/gen/kv.ts';
 import { KV } from '../src/wire/api.ts';

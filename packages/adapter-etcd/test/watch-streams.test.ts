@@ -1,3 +1,5 @@
+// @module-tag change
+
 import { Metadata } from '@grpc/grpc-js';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import type { WatchCreateRequest, WatchRequest, WatchResponse } from '../src/gen/rpc.ts';

@@ -1,3 +1,5 @@
+// @module-tag release
+
 import { once } from 'node:events';
 import { connect } from 'node:net';
 import { afterEach, beforeEach, expect, it } from 'vitest';

@@ -1,3 +1,5 @@
+// @module-tag change
+
 // What the adapter tells the scheduler about a request, beside what the request then costs.
 import { expect, it, onTestFinished, vi } from 'vitest';
 import { commandTable } from '../src/commands/command-table.ts';

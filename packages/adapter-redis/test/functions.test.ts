@@ -1,5 +1,3 @@
-// @module-tag timed
-
 import { describe, expect, it } from 'vitest';
 import { reportFigure } from '../../../test/support/figures.ts';
 import { resolveCommand } from '../src/commands/command-table.ts';

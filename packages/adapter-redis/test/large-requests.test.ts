@@ -1,3 +1,5 @@
+// @module-tag change
+
 // The limits of plain requests. test/system/large-requests.test.ts has real members.
 import { submitted } from '@lockstep/replica';
 import { encodeSetMemoryLimit } from '@lockstep/state-machine';

@@ -1,3 +1,5 @@
+// @module-tag change
+
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import { adapterJournal } from '../../admin/src/history/lock-events.ts';
 import { LockMonitor } from '../../admin/src/index.ts';

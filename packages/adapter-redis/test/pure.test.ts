@@ -1,5 +1,3 @@
-// @module-tag timed
-
 import { createHash } from 'node:crypto';
 import { BinaryReader, BinaryWriter } from '@lockstep/model';
 import * as fc from 'fast-check';

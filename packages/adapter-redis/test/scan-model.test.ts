@@ -1,3 +1,5 @@
+// @module-tag change
+
 // What Redis promises of a full iteration with SCAN, HSCAN, SSCAN or ZSCAN, beside a writer:
 //
 // - It ends, and returns every element that was there from its start to its end.

@@ -1,3 +1,5 @@
+// @module-tag change
+
 import type { LiveRecord } from '@lockstep/state-machine';
 import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';

@@ -1,3 +1,5 @@
+// @module-tag change
+
 import { LeaseKind } from '@lockstep/model';
 import { afterEach, describe, expect, it } from 'vitest';
 import { listRedisLocks } from '../src/index.ts';

@@ -1,3 +1,5 @@
+// @module-tag change
+
 import { FEATURE_LEVEL } from '@lockstep/state-machine';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { Redis, type Reply } from '../../../test/support/redis.ts';

@@ -1,3 +1,5 @@
+// @module-tag release
+
 import { afterEach, beforeEach, expect, it } from 'vitest';
 import { type OpenServer, openServer } from './open-server.ts';
 import { RawClient } from './raw-client.ts';

@@ -1,3 +1,5 @@
+// @module-tag change
+
 import { BinaryWriter, runWhole } from '@lockstep/model';
 import { submitted } from '@lockstep/replica';
 import { encodeBind, encodeForcedRelease } from '@lockstep/state-machine';

@@ -1,3 +1,5 @@
+// @module-tag change
+
 import { BinaryReader, BinaryWriter } from '@lockstep/model';
 import { gateOf, tenantsOf } from '@lockstep/tenants';
 import {

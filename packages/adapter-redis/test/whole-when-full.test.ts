@@ -1,3 +1,5 @@
+// @module-tag change
+
 // A write that meets a limit is applied completely, or not at all.
 import { submitted } from '@lockstep/replica';
 import {

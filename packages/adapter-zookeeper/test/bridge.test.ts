@@ -1,3 +1,5 @@
+// @module-tag change
+
 import { SINCE } from '@lockstep/model';
 import {
   Allowance,

@@ -1,3 +1,5 @@
+// @module-tag change
+
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import { rounds } from '../../../test/support/rounds.ts';
 import { FOUR_LETTER_WORDS, startZookeeperServer } from '../src/index.ts';

@@ -1,3 +1,5 @@
+// @module-tag release
+
 import { connect, createServer } from 'node:net';
 import { BinaryWriter } from '@lockstep/model';
 import {

@@ -1,5 +1,3 @@
-// @module-tag timed
-
 import { encodeRaiseFeatureLevel, encodeSetOption, QUOTA_OPTION } from '@lockstep/state-machine';
 import { beforeEach, describe, expect, test } from 'vitest';
 import { reportFigure } from '../../../test/support/figures.ts';

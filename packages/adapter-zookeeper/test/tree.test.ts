@@ -1,3 +1,5 @@
+// @module-tag change
+
 import { encodeRaiseFeatureLevel } from '@lockstep/state-machine';
 import { beforeEach, describe, expect, test, vi } from 'vitest';
 import { listZookeeperLocks } from '../src/index.ts';

@@ -40,6 +40,7 @@ describe('damage is reported and repaired', () => {
     ['deleted', 'snapshot', 0, MINUTE],
     ['truncated', 'log', 0, MINUTE],
     ['truncated', 'snapshot', 0, MINUTE],
+    ['altered', 'log', -1, 60 * MINUTE],
     ['altered', 'snapshot', 0, 60 * MINUTE],
   ] as const)('%s %s piece %i within %i ms', async (harm, kind, at, withinMs) => {
     const { cluster, target } = await running(ONE);

@@ -1,3 +1,5 @@
+// @module-tag change
+
 import { readFileSync } from 'node:fs';
 import { Credentials } from '@lockstep/listener';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';

@@ -1,3 +1,5 @@
+// @module-tag change
+
 import { readFileSync } from 'node:fs';
 import { expect, it, onTestFinished, vi } from 'vitest';
 import { Random } from '../../../test/chaos/random.ts';

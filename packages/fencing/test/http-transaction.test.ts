@@ -1,3 +1,5 @@
+// @module-tag change
+
 import { once } from 'node:events';
 import type { ServerResponse } from 'node:http';
 import { DatabaseSync } from 'node:sqlite';

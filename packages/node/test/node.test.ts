@@ -1,3 +1,5 @@
+// @module-tag release
+
 import { once } from 'node:events';
 import { rmSync } from 'node:fs';
 import { describe, expect, it, onTestFinished } from 'vitest';

@@ -1,3 +1,5 @@
+// @module-tag release
+
 import { describe, expect, it } from 'vitest';
 import { checkRoundTrip, type StateMachine } from '../src/index.ts';
 import { Cluster, errorOf, eventually } from './cluster.ts';

@@ -1,3 +1,5 @@
+// @module-tag change
+
 import { LeaseKind } from '@lockstep/model';
 import { ELECTION_TIMEOUT_OPTION, encodeSetOption } from '@lockstep/state-machine';
 import { describe, expect, it } from 'vitest';

@@ -1,3 +1,5 @@
+// @module-tag change
+
 import { createRaft, type Message, type Ready } from '@lockstep/raft';
 import { describe, expect, it } from 'vitest';
 import type { CreateEngine, Engine } from '../src/index.ts';

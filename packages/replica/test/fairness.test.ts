@@ -1,3 +1,5 @@
+// @module-tag change
+
 import { describe, expect, it } from 'vitest';
 import { BY_HOLDER, forever, openMember, times } from './scheduled-member.ts';
 

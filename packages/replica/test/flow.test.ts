@@ -1,3 +1,5 @@
+// @module-tag change
+
 import { describe, expect, it } from 'vitest';
 import { Clients } from '../src/clients/clients.ts';
 import { forever, openMember, times } from './scheduled-member.ts';

@@ -1,3 +1,5 @@
+// @module-tag change
+
 import { createRaft } from '@lockstep/raft';
 import { encodeSetOption } from '@lockstep/state-machine';
 import { describe, expect, it } from 'vitest';

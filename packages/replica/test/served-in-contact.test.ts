@@ -1,3 +1,5 @@
+// @module-tag change
+
 import { describe, expect, it } from 'vitest';
 import { World } from './test-world.ts';
 

@@ -1,3 +1,5 @@
+// @module-tag change
+
 import { describe, expect, it } from 'vitest';
 import { forever, openMember, times } from './scheduled-member.ts';
 

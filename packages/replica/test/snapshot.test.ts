@@ -1,3 +1,5 @@
+// @module-tag change
+
 import { describe, expect, it } from 'vitest';
 import { checksum, decodeChunk, encodeChunk } from '../src/snapshot/snapshot-chunk.ts';
 import { type TestMember, World } from './test-world.ts';

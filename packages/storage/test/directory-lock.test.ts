@@ -1,3 +1,5 @@
+// @module-tag change
+
 import { spawnSync } from 'node:child_process';
 import { cpSync, readdirSync, statSync } from 'node:fs';
 import { Server } from 'node:net';

@@ -1,3 +1,5 @@
+// @module-tag change
+
 import { describe, expect, it } from 'vitest';
 import { rounds } from '../../../test/support/rounds.ts';
 import { testEntries } from '../src/testing/log-driver.ts';

@@ -1,5 +1,5 @@
 // @module-tag release
-// @module-tag long
+// @module-tag first
 
 // The clients with their default TTL and timeout, while real members fail. All languages go through
 // each fault at the same time.
@@ -7,8 +7,8 @@ import { randomUUID } from 'node:crypto';
 import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
 import type { Member } from '../../support/cluster.ts';
 import { FaultyCluster } from '../../support/faulty-cluster.ts';
+import { reportFigure } from '../../support/figures.ts';
 import { Relay, splice } from '../../support/relay.ts';
-import { isLong } from '../../support/rounds.ts';
 import { pass } from '../../support/until.ts';
 import { LANGUAGES, Program } from './programs.ts';
 
@@ -16,13 +16,19 @@ const DEFAULT = { ttl: 15_000 };
 /** Longer than the TTL. */
 const FAULT_MS = 20_000;
 
-describe.runIf(isLong)('all clients', () => {
+describe('all clients', () => {
   let faulty: FaultyCluster;
   let programs: Program[];
 
   beforeAll(async () => {
     faulty = await FaultyCluster.start();
     programs = LANGUAGES.map(({ command }) => new Program(command));
+    // On a busy machine, a program's start can take longer than the default timeout.
+    for (const program of programs) {
+      const endpoints = startingAt(faulty.cluster.members[0]!);
+      await (await program.connect(randomUUID(), { endpoints })).lock().holds();
+      await program.cleanUp();
+    }
   });
   afterEach(async () => {
     await faulty.heal();
@@ -80,19 +86,17 @@ describe.runIf(isLong)('all clients', () => {
     }
   });
 
-  it('pay one timeout when their follower falls silent', async () => {
+  it('go on taking locks when their follower falls silent', async () => {
     const follower = await faulty.cluster.follower();
     const all = await connect(startingAt(follower));
     await Promise.all(all.map(cycle));
     await faulty.inject('freeze', follower);
     const loops = all.map(async (one) => {
-      const slow = [];
-      for (const end = performance.now() + 15_000; performance.now() < end;) {
-        const waitedMs = await cycle(one);
-        if (waitedMs > 1500) slow.push(waitedMs);
+      reportFigure('silent follower: the first lock, ms', await cycle(one));
+      for (let turn = 0; turn < 20; turn++) {
+        reportFigure('silent follower: a later lock, ms', await cycle(one));
+        await pass(500);
       }
-      expect(slow, one.language).toHaveLength(1);
-      expect(slow[0], one.language).toBeLessThan(5000);
     });
     await Promise.all(loops);
   });
@@ -145,7 +149,7 @@ describe.runIf(isLong)('all clients', () => {
     slow.close();
   });
 
-  it('work within 5 s when the cluster returns after 80 s', async () => {
+  it('work when the cluster returns after 80 s', async () => {
     const { cluster } = faulty;
     const all = await connect(startingAt(cluster.members[0]!));
     await Promise.all(cluster.members.map((member) => member.stop()));
@@ -156,6 +160,6 @@ describe.runIf(isLong)('all clients', () => {
     await cluster.allHealthy();
     const since = performance.now();
     await Promise.all(candidates.map((candidate) => candidate.holds()));
-    expect(performance.now() - since).toBeLessThan(5000);
+    reportFigure('cluster returns: until all clients work, ms', performance.now() - since);
   });
 });

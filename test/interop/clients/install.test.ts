@@ -1,5 +1,4 @@
 // @module-tag search
-// @module-tag long
 // @module-tag manual
 
 // New projects outside the checkout install the Go and Java clients as their READMEs say, and run

@@ -1,3 +1,4 @@
+// @module-tag release
 // @module-tag first
 
 // The scenarios of scenarios.test.ts, continued: what a service needs beside a single lock.

@@ -1,4 +1,5 @@
 // @module-tag release
+// @module-tag first
 
 import type { Page } from 'playwright-core';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';

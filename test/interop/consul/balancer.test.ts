@@ -1,5 +1,4 @@
-// @module-tag release
-// @module-tag long
+// @module-tag search
 
 // Consul's clients know one address, so users put a load balancer in front of the members.
 import type { Socket } from 'node:net';

@@ -1,5 +1,4 @@
-// @module-tag release
-// @module-tag long
+// @module-tag search
 
 // Unchanged Consul clients, each connected to a follower while the leader is killed.
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';

@@ -1,5 +1,4 @@
 // @module-tag release
-// @module-tag long
 // @module-tag manual
 
 // Runs the shell blocks of the migration guide in order, against a real Consul and a member.
@@ -7,7 +6,6 @@
 import { expect, it, onTestFinished } from 'vitest';
 import { MAIN } from '../../support/cluster.ts';
 import { readManual } from '../../support/manual.ts';
-import { isLong } from '../../support/rounds.ts';
 import { Command } from './command.ts';
 import { CONSUL, ConsulCluster, clientEnvironment, RealConsul, testsWithFile } from './servers.ts';
 
@@ -16,7 +14,7 @@ const GUIDE = readManual('docs/guides/from-consul.md');
 const withoutTimesAndTokens = (text: string): string =>
   text.replace(/in [\d.]+ s$/gm, 'in TIME').replace(/^true \d+$/gm, 'true TOKEN');
 
-it.runIf(isLong && testsWithFile(CONSUL))('the migration guide prints what it shows', async () => {
+it.runIf(testsWithFile(CONSUL))('the migration guide prints what it shows', async () => {
   const [consul, ours] = await Promise.all([RealConsul.start(), ConsulCluster.start(1)]);
   onTestFinished(async () => void (await Promise.all([consul.stop(), ours.stop()])));
   for (const [key, body] of Object.entries({ 'app/db/host': 'db1.internal', 'app/name': 'shop' })) {

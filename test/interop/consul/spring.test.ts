@@ -1,5 +1,4 @@
-// @module-tag release
-// @module-tag long
+// @module-tag search
 
 // Spring Cloud Consul Config with default settings. It polls four prefixes in turn, once a second,
 // each with a wait of 55 s. Three of them are empty here, as in most programs.

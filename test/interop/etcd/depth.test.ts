@@ -1,4 +1,4 @@
-// @module-tag timed
+// @module-tag release
 
 import { readFileSync } from 'node:fs';
 import type { ClientDuplexStream } from '@grpc/grpc-js';

@@ -1,5 +1,4 @@
-// @module-tag release
-// @module-tag long
+// @module-tag search
 
 import { execFile } from 'node:child_process';
 import { existsSync } from 'node:fs';

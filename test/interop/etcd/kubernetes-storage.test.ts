@@ -1,5 +1,4 @@
-// @module-tag release
-// @module-tag long
+// @module-tag search
 
 // Kubernetes' own tests of its storage layer, at a follower. kubernetes-storage/ lists them.
 import { execFile } from 'node:child_process';

@@ -1,3 +1,5 @@
+// @module-tag release
+
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import type { WatchResponse } from '../../../packages/adapter-etcd/src/gen/rpc.ts';
 import { Cluster, type Member } from '../../support/cluster.ts';

@@ -1,18 +1,16 @@
 // @module-tag release
-// @module-tag long
 
 import { setTimeout as sleep } from 'node:timers/promises';
 import { expect, it, onTestFinished } from 'vitest';
 import { Cluster } from '../../support/cluster.ts';
 import { Etcd } from '../../support/etcd.ts';
 import { spawnTied } from '../../support/processes.ts';
-import { isLong } from '../../support/rounds.ts';
 import { setOptionAt } from '../../support/set-option.ts';
 import { testsWith } from '../../support/tools.ts';
 
 const PATIENTLY = { timeout: 120_000, interval: 200 };
 
-it.runIf(isLong && testsWith('etcdctl'))(
+it.runIf(testsWith('etcdctl'))(
   'a quiet watch and a waiting lock outlast a compaction, a kill and a staggered start',
   async () => {
     const cluster = await Cluster.start(3);

@@ -1,5 +1,4 @@
 // @module-tag release
-// @module-tag long
 
 import { execFileSync } from 'node:child_process';
 import { existsSync, mkdtempSync, rmSync } from 'node:fs';
@@ -8,7 +7,6 @@ import { tmpdir } from 'node:os';
 import { join, relative } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
 import { Cluster } from '../../support/cluster.ts';
-import { isLong } from '../../support/rounds.ts';
 import { ETCDCTL_NEWEST, etcdctls } from '../etcd-targets.ts';
 
 const statusOf = (socketPath: string, path: string) =>
@@ -17,7 +15,7 @@ const statusOf = (socketPath: string, path: string) =>
     asked.on('response', (answer) => resolve(answer.resume().statusCode)).on('error', reject);
   });
 
-it.runIf(isLong && (ETCDCTL_NEWEST !== undefined || process.env.CI !== undefined))(
+it.runIf(ETCDCTL_NEWEST !== undefined || process.env.CI !== undefined)(
   'etcdctl reaches a member at Unix sockets, also after that was killed',
   async () => {
     const cwd = mkdtempSync(join(tmpdir(), 'lockstep-'));

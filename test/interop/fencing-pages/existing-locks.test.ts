@@ -1,5 +1,4 @@
-// @module-tag release
-// @module-tag long
+// @module-tag search
 // @module-tag manual
 
 // Runs the programs of examples/existing-locks as they are, but for their ports.

@@ -1,5 +1,4 @@
 // @module-tag search
-// @module-tag long
 // @module-tag manual
 
 // The interactive programs of the five guides contend for one name. Only their ports are changed.

@@ -1,4 +1,5 @@
 // @module-tag release
+// @module-tag first
 // @module-tag manual
 
 import { spawnSync } from 'node:child_process';

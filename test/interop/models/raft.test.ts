@@ -1,4 +1,5 @@
 // @module-tag release
+// @module-tag first
 
 // Searches the models of our changes to Raft. docs/internals/models.md explains the results.
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';

@@ -1,6 +1,4 @@
-// @module-tag release
-// @module-tag long
-// @module-tag alone
+// @module-tag search
 
 // Third-party clients keep short locks through the noises of the neighbours benchmark.
 import { join } from 'node:path';

@@ -1,5 +1,4 @@
-// @module-tag release
-// @module-tag long
+// @module-tag search
 
 import { join } from 'node:path';
 import { describe, expect, it, onTestFinished } from 'vitest';

@@ -1,5 +1,4 @@
-// @module-tag release
-// @module-tag long
+// @module-tag search
 
 import type { ChildProcess } from 'node:child_process';
 import { once } from 'node:events';

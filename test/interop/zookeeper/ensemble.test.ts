@@ -1,5 +1,4 @@
-// @module-tag release
-// @module-tag long
+// @module-tag search
 
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { OpCode } from '../../../packages/adapter-zookeeper/src/wire/opcodes.ts';

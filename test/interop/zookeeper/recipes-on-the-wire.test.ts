@@ -1,5 +1,4 @@
-// @module-tag release
-// @module-tag long
+// @module-tag search
 
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';

@@ -1,3 +1,5 @@
+// @module-tag release
+
 import { createInterface } from 'node:readline';
 import { fileURLToPath } from 'node:url';
 import { expect, it, onTestFinished } from 'vitest';

@@ -1,5 +1,3 @@
-// @module-tag release
-
 // Seeded writes and rollbacks on a real member, which is killed and filled up. The model is a copy
 // of the settings at each revision.
 import { expect, it, onTestFinished } from 'vitest';

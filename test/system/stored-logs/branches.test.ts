@@ -1,5 +1,4 @@
-// @module-tag release
-// @module-tag long
+// @module-tag search
 
 import { FEATURE_LEVEL_FLOOR } from '@lockstep/model';
 import { expect, it } from 'vitest';

@@ -13,8 +13,13 @@ export const TARGETS: Readonly<Record<string, Readonly<Record<string, number>>>>
   'test/system/vanished-client.test.ts': {
     'vanished client: until its locks are free, s': 60,
   },
-  'test/interop/bridge/matrix/matrix.test.ts': {
+  'test/interop/bridge/matrix/other-rows.test.ts': {
     'bridged lock: take-over beyond one poll, ms': 1000,
+  },
+  'test/interop/clients/faults.test.ts': {
+    'silent follower: the first lock, ms': 5000,
+    'silent follower: a later lock, ms': 1500,
+    'cluster returns: until all clients work, ms': 5000,
   },
   'test/interop/etcd/depth.test.ts': {
     'etcd lock: hand-over, in commits': 2,

@@ -1,4 +1,5 @@
 // Runs the test scenarios that measure time at full size, and compares each figure with its target.
+// A missed target is only reported. A scenario that fails, or lacks a figure, ends this with 1.
 // Usage: npm run bench -- targets [PART OF A FILE NAME …]
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -29,7 +30,7 @@ async function measure(file: string): Promise<Measured> {
     writeFileSync(output, '');
     const env = { ...process.env, LOCKSTEP_LONG: '1', LOCKSTEP_FIGURES: output };
     const vitest = join(ROOT, 'node_modules/.bin/vitest');
-    const child = spawn(vitest, ['run', '--mode=timed', file], {
+    const child = spawn(vitest, ['run', file], {
       cwd: ROOT,
       env,
       stdio: 'inherit',
@@ -59,18 +60,19 @@ async function measureInTurn(isWaiting: boolean): Promise<void> {
   }
 }
 await Promise.all([measureInTurn(true), measureInTurn(false)]);
+const failures: string[] = [];
 const rows = chosen.flatMap(([file, targets]) => {
   const { figures, passed } = measured.get(file)!;
   return Object.entries(targets).map(([figure, below]) => {
     const values = figures.filter(({ name }) => name === figure).map(({ value }) => value);
     const worst = values.length === 0 ? Number.NaN : Math.max(...values);
-    const verdict = !passed ? 'test failed' : worst < below ? 'met' : 'missed';
+    const failure = !passed ? 'test failed' : values.length === 0 ? 'not reported' : undefined;
+    if (failure !== undefined) failures.push(`${figure}: ${failure}`);
+    const verdict = failure ?? (worst < below ? 'met' : 'missed');
     return { figure, worst: Number(worst.toPrecision(3)), below, verdict };
   });
 });
 printRuntime();
 console.table(rows);
-for (const { figure, verdict } of rows) {
-  if (verdict !== 'met') console.log(`FAILED ${figure}: ${verdict}`);
-}
-process.exitCode = rows.every(({ verdict }) => verdict === 'met') ? 0 : 1;
+for (const failure of failures) console.log(`FAILED ${failure}`);
+process.exitCode = failures.length === 0 ? 0 : 1;

@@ -1,5 +1,4 @@
 // @module-tag release
-// @module-tag long
 
 import { describe, expect, it } from 'vitest';
 import { isLong } from '../../../test/support/rounds.ts';

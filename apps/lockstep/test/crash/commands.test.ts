@@ -1,4 +1,5 @@
 // @module-tag release
+// @module-tag first
 // @module-tag system
 
 // Every command that writes files is killed, and loses power, at each of its file operations.

@@ -1,3 +1,5 @@
+// @module-tag release
+
 // Starts in the shapes that packages, images, playbooks and guides publish for etcd.
 import { expect, it } from 'vitest';
 import { type Deployment, prepareStarts } from './start.ts';

@@ -1,5 +1,4 @@
-// @module-tag release
-// @module-tag long
+// @module-tag search
 
 // Go services that already have their libraries add the client as its README says.
 import { writeFileSync } from 'node:fs';

@@ -1,5 +1,4 @@
-// @module-tag release
-// @module-tag long
+// @module-tag search
 
 // Java services that already have jetcd and MySQL's driver add the client, and are packed in the usual ways.
 import { cpSync, readFileSync, writeFileSync } from 'node:fs';

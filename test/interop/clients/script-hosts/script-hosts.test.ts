@@ -1,5 +1,4 @@
-// @module-tag release
-// @module-tag long
+// @module-tag search
 
 // The Node.js and Python clients join a service that already has gRPC and protobuf packages.
 import { copyFileSync, readdirSync, readFileSync } from 'node:fs';

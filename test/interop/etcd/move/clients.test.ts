@@ -1,5 +1,4 @@
 // @module-tag search
-// @module-tag long
 
 // Three members of etcd, with TLS and authentication, are replaced by Lockstep, and the newest
 // etcd then returns. No client is restarted.

@@ -1,5 +1,4 @@
-// @module-tag release
-// @module-tag long
+// @module-tag search
 
 // Gives a real etcd a random past, moves it, and compares what clients see before and after.
 // LOCKSTEP_SEED is the first seed, and LOCKSTEP_PASTS the number of seeds for each version.

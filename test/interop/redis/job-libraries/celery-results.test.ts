@@ -1,5 +1,4 @@
-// @module-tag release
-// @module-tag long
+// @module-tag search
 
 // Celery with its defaults, and with a follower as its broker and result backend. It subscribes to
 // each result without waiting, so a `get()` times out if a subscription begins late.

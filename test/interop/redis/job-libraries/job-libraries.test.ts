@@ -1,5 +1,4 @@
-// @module-tag release
-// @module-tag long
+// @module-tag search
 
 // Job libraries with their default timings, in one database that has many other keys. The test
 // takes about three minutes, and mostly waits for those timings.

@@ -1,5 +1,4 @@
-// @module-tag release
-// @module-tag long
+// @module-tag search
 // @module-tag manual
 
 // Real applications for several tenants at once, connected by the examples in the docs.

@@ -1,6 +1,4 @@
-// @module-tag release
-// @module-tag long
-// @module-tag alone
+// @module-tag search
 
 // The recipe tests that Curator publishes, unchanged, against three members.
 // To compare with ZooKeeper, set LOCKSTEP_CURATOR_SERVER=zookeeper.

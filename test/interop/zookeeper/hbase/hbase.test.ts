@@ -1,5 +1,4 @@
 // @module-tag search
-// @module-tag long
 
 import type { ChildProcess } from 'node:child_process';
 import { existsSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';

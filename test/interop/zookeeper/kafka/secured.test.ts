@@ -1,5 +1,4 @@
 // @module-tag search
-// @module-tag long
 
 import { expect, it, onTestFinished } from 'vitest';
 import { STORE_PASSWORD } from '../../../support/keytool.ts';

@@ -1,6 +1,4 @@
-// @module-tag release
-// @module-tag long
-// @module-tag alone
+// @module-tag search
 
 // Each job library works off a backlog at a follower of three members, with its default batch
 // sizes. It then queues as many jobs again, and clears them. LOCKSTEP_JOBS changes their number.

@@ -1,0 +1,31 @@
+// @module-tag release
+// @module-tag first
+
+// A lock cycle costs at most 3% more than in the last release. tools/bench/README.md has the method.
+// The rows with one client are left to `.ci/long counts`: a busy machine moves their figures.
+import { join } from 'node:path';
+import { expect, it } from 'vitest';
+import { previousBuild } from '../support/previous-build.ts';
+import { ROOT, run } from '../support/tarballs.ts';
+import { testsWith } from '../support/tools.ts';
+
+const { main } = previousBuild();
+const OPTIONS = { timeout: 7_200_000 };
+
+/** The benchmark fails if a ratio is too high. */
+async function compare(row: string, ...more: string[]): Promise<void> {
+  // As it was shipped: `main` may be a bundle that the tests have made.
+  const released = join(main!, '../../dist/main.js');
+  const words = ['count', '--against', released, '--rows', row, ...more];
+  const output = await run(ROOT, process.execPath, 'tools/bench/src/main.ts', ...words);
+  console.log(output);
+  expect(output).toContain(`| ${row}, ratio |`);
+}
+
+it.runIf(main && testsWith('valgrind'))('instructions of redis-100', OPTIONS, () =>
+  compare('redis-100'),
+);
+
+it.runIf(main).for(['etcd-100', 'zookeeper-100'])('allocated bytes of %s', OPTIONS, (row) =>
+  compare(row, '--node', process.execPath),
+);
