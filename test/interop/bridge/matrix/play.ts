@@ -25,7 +25,9 @@ const IS_WRITING = process.env.LOCKSTEP_MATRIX_WRITE === '1';
 /** The first row of each protocol that is cheap. `lockstep lock` starts a process for each hold. */
 export const FEW_ROWS: readonly Row[] = PROTOCOLS.map(
   (protocol) =>
-    ROWS.find((row) => row.protocol === protocol && !row.runner.isLong && row.library !== 'lockstep')!,
+    ROWS.find(
+      (row) => row.protocol === protocol && !row.runner.isLong && row.library !== 'lockstep',
+    )!,
 );
 
 const guide = readFileSync(GUIDE, 'utf8');
