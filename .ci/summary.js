@@ -1,4 +1,4 @@
-// Sums up the reports that `.ci/run` or `.ci/all` has collected, and checks what no single part can.
+// Sums up the reports of `.ci/run` or `.ci/all`, and checks what no single part can.
 // The last line is "N passed, N failed".
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { join, relative } from 'node:path';

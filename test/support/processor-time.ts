@@ -1,5 +1,5 @@
-// Records a file's processor time for the summary of `.ci/run` and `.ci/all`. On a busy machine, the
-// duration says little about what a file costs.
+// Records a file's processor time for the summary of `.ci/run` and `.ci/all`. On a busy machine,
+// the duration says little about what a file costs.
 import { appendFileSync, readFileSync } from 'node:fs';
 import { join, relative } from 'node:path';
 import { afterAll, expect } from 'vitest';

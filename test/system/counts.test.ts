@@ -1,7 +1,7 @@
 // @module-tag release
 // @module-tag first
 
-// A lock cycle costs at most 3% more than in the last release. tools/bench/README.md has the method.
+// A lock cycle costs at most 3% more than in the last release. See tools/bench/README.md.
 // The rows with one client are left to `.ci/long counts`: a busy machine moves their figures.
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
