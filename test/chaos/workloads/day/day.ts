@@ -79,6 +79,7 @@ class Day {
 
   async play(): Promise<void> {
     const supervisor = this.#supervisor;
+    void watchMachine(supervisor, this.#nodes, (why) => this.#noteSlow(why));
     await this.#burst(9600);
     const programs = this.#ways
       .usableBy(supervisor.plan.workers as Program[])
@@ -87,7 +88,6 @@ class Day {
     for (const program of programs) supervisor.clients.driverOf(program);
     const libraries = [...new Set(programs.map(({ library }) => library))];
     for (const program of programs) await this.#open(program, libraries.indexOf(program.library));
-    void watchMachine(supervisor, this.#nodes, (why) => this.#noteSlow(why));
     await this.#begin();
     for (const strike of supervisor.strikes) await this.#disturb(strike);
     await this.#finish();
