@@ -15,7 +15,7 @@ import { timeoutMs } from '../grpc/timeout.ts';
 import { HttpCall, HttpStream, metadataOf, type ResponseFormat } from './http-call.ts';
 import { fromJson, toJson } from './json-codec.ts';
 import { sendLongJson } from './long-json.ts';
-import { PATHS } from './paths.ts';
+import { CHECK_OFFER_PATH, PATHS } from './paths.ts';
 import { type RequestFormat, RequestReader } from './request-reader.ts';
 import { requestBytesMax, sendJson, sendUnaryError } from './responses.ts';
 
@@ -44,8 +44,9 @@ export class Gateway {
     this.#server = server;
     const valuesMax = partsMax(server.settings.txnOperationsMax);
     const byPath = new Map(routes.map((route) => [route.rpc.path, route]));
-    for (const [path, rpcPath, stem] of PATHS) {
-      const packageName = rpcPath.slice(1, rpcPath.lastIndexOf('.'));
+    for (const [path, rpcPath, stem] of [...PATHS, CHECK_OFFER_PATH]) {
+      const isOurs = rpcPath.startsWith('/lockstep.');
+      const packageName = isOurs ? 'etcdserverpb' : rpcPath.slice(1, rpcPath.lastIndexOf('.'));
       const route = byPath.get(rpcPath)!;
       this.#endpoints.set(path, {
         route,
