@@ -74,3 +74,11 @@ def test_config_follows_commits(proxy, name):
 def test_a_wrong_secret_is_refused(proxy):
     with pytest.raises(lockstep.RefusedError, match="secret"):
         lockstep.connect(**proxy, secret="lst_" + "0" * 40).get("key")
+
+
+def test_a_job_is_checked_and_run(proxy, name, client):
+    with lockstep.connect(**proxy) as own:
+        with pytest.raises(ValueError, match="cron"):
+            own.schedule(name, print, cron="60 * * * *", timezone="UTC")
+        own.schedule(name, lambda hold, run: own.close(), every=1)
+    assert b'"succeeded"' in client.get(f"{name}.job/record")

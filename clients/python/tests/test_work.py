@@ -64,7 +64,7 @@ def test_a_returned_coroutine_is_a_failure(client, lockstep_server, name, record
 
     with lockstep.connect(lockstep_server.etcd, timeout=60) as own:
         own.schedule(name, work, every=DAY, backoff=0)
-    assert record()["run"]["failures"] == 1 and "last" not in record()
+    assert (record()["run"]["failures"], record()["run"]["stops"]) == (1, 1)
     assert logged("job").exc_info[0] is TypeError
 
 
@@ -84,11 +84,13 @@ def test_a_cancellation_reaches_the_work_and_ends_the_call(lockstep_server, name
         call.cancel()
         await asyncio.wait([call])
         assert call.cancelled() and cleaned.is_set()
-        assert not [entry for entry in await client.list(name) if "-" in entry.key]
+        assert not await client.list(f"{name}/") + await client.list(f"{name}.partition/")
+        assert not [entry for entry in await client.list(name) if "/instances/" in entry.key]
 
     began, cleaned = asyncio.Event(), asyncio.Event()
     in_asyncio(lockstep_server, main)
     assert "last" not in record()
+    assert how == "share" or record()["run"]["stops"] == 1
 
 
 def test_a_loss_cancels_a_run_and_an_inner_cancellation_fails_it(lockstep_server, name, record):
@@ -106,6 +108,40 @@ def test_a_loss_cancels_a_run_and_an_inner_cancellation_fails_it(lockstep_server
     in_asyncio(lockstep_server, main)
     last = record()["last"]
     assert (last["attempt"], last["failures"], last["outcome"]) == (3, 1, "succeeded")
+
+
+def test_work_that_releases_its_own_hold_has_succeeded(lockstep_server, name, record):
+    def work(hold, run):
+        hold.release()
+        own.close()
+
+    with lockstep.connect(lockstep_server.etcd, timeout=60) as own:
+        own.schedule(name, work, every=DAY)
+    while "last" not in record():
+        assert record()["run"]["attempt"] == 1
+    assert record()["last"]["outcome"] == "succeeded"
+
+
+@pytest.mark.parametrize(("ending", "stops"), [(KeyboardInterrupt, 1), (SystemExit, 0)])
+def test_the_end_of_the_program_ends_a_job(client, name, record, ending, stops):
+    def work(hold, run):
+        assert client.status().holding == [name]
+        raise ending
+
+    with pytest.raises(ending):
+        client.schedule(name, work, every=DAY)
+    assert record()["run"].items() >= {"attempt": 1, "failures": 0, "stops": stops}.items()
+
+
+def test_a_long_error_is_cut(lockstep_server, name, record):
+    def work(hold, run):
+        if run.attempt == 1:
+            raise GeneratorExit("\ud800" + "é" * 2_000_000)
+        own.close()
+
+    with lockstep.connect(lockstep_server.etcd, timeout=60) as own:
+        own.schedule(name, work, every=DAY, backoff=0)
+    assert record()["last"]["failures"] == 1
 
 
 SHARER = """
@@ -152,7 +188,7 @@ print(len(finished))
 )
 def test_a_group_ends_after_its_work(run, client, name, style, event, output):
     assert run(SHARER, name, style, event)[-2:] == output
-    assert [entry.key for entry in client.list(name)] == [f"{name}.group/plan"]
+    assert client.list(f"{name}.partition/") == client.instances(name) == []
 
 
 def requests_in(sent):

@@ -21,7 +21,7 @@ logging.getLogger("lockstep").addHandler(logging.StreamHandler(logs := io.String
 
 
 def in_seconds(options):
-    durations = {"ttl", "margin", "wait", "timeout", "grace", "every", "backoff"}
+    durations = {"ttl", "margin", "wait", "timeout", "grace", "every", "backoff", "time_limit"}
     return {name: value / 1000 if name in durations else value for name, value in options.items()}
 
 
@@ -136,8 +136,8 @@ class Recipe:
     def __init__(self, client, how, name, endings=(), onStop=None, log=None, **options):
         self.client, self.turns = client, []
         self.endings, self.stays, self.log = iter(endings), onStop == "stay", log
-        if "timeZone" in options:
-            options["timezone"] = options.pop("timeZone")
+        spelling = {"timeZone": "timezone", "timeLimit": "time_limit"}
+        options = {spelling.get(name, name): value for name, value in options.items()}
         work = self.in_task if IS_ASYNC else self.in_thread
         call = run(getattr(client, how), name, work, **in_seconds(options))
         self.task = asyncio.create_task(outcome_of(call))
@@ -157,7 +157,9 @@ class Recipe:
         self.note("end", turn)
         turn.has_ended = True
         if turn.ending == "throw":
-            raise SyntaxError
+            raise SyntaxError("the work has failed")
+        if turn.ending == "fatal":
+            raise BaseException("the work has failed")
 
     async def in_task(self, hold, what):
         with self.turn(hold, what) as is_over:

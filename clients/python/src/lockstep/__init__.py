@@ -15,8 +15,8 @@ from ._errors import (
 from ._keys import Entry
 from ._reads import Leader
 from ._threads import Client, Config, Hold, Lock, Signal, connect
+from ._work.instances import Instance
 from ._work.job import Run
-from ._work.plan import Instance
 
 __all__ = [
     "Client",

@@ -105,6 +105,9 @@ def owner_of(pid: int) -> str:
 
 
 class Claim:
+    # An offer stays out of the status and the traces.
+    is_offer = False
+
     def __init__(
         self,
         names: Sequence[str],

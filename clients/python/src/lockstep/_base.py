@@ -109,7 +109,7 @@ class BaseClient:
         """Answers from memory. From the first call on, an idle client probes every second."""
         status = Status(self._engines.current().is_connected(), [], [], [])
         for tenure in self._tenures.copy() | self._expired.copy():
-            if tenure.is_working:
+            if tenure.is_working and not tenure.claim.is_offer:
                 valid = status.leading if tenure.claim.is_term else status.holding
                 (status.overdue if tenure.check() else valid).extend(tenure.claim.names)
         for names in status.holding, status.leading, status.overdue:

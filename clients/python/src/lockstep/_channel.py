@@ -18,6 +18,7 @@ from ._etcd import Message, Method
 
 # gRPC's status codes.
 CANCELLED, UNKNOWN, DEADLINE_EXCEEDED, UNIMPLEMENTED, INTERNAL, UNAVAILABLE = 1, 2, 4, 12, 13, 14
+INVALID_ARGUMENT, NOT_FOUND = 3, 5
 NOT_PROPOSED = (": no leader", ": too many requests", "for learner")
 WINDOW_BYTES = 4 * 1024 * 1024
 READ_BYTES = 64 * 1024

@@ -9,11 +9,11 @@ from typing import Any, NamedTuple
 
 from . import _log
 from ._arguments import Settings
-from ._channel import UNKNOWN, Failure
+from ._channel import INVALID_ARGUMENT, NOT_FOUND, UNIMPLEMENTED, UNKNOWN, Failure
 from ._clock import monotonic
 from ._endpoint import Endpoint
 from ._errors import ClientError, RefusedError, UnknownOutcomeError, UnreachableError
-from ._etcd import RANGE, TIME_TO_LIVE, TXN, Fields, Message, Method
+from ._etcd import CHECK_OFFER, RANGE, TIME_TO_LIVE, TXN, Fields, Message, Method
 from ._session import SILENCE, Reply, Session
 
 ATTEMPT = 2.0
@@ -122,6 +122,8 @@ class Connection:
                         on_unanswered()
                     if reply.why.endswith(NO_LOGIN):
                         self.is_connected = False
+                    if method is CHECK_OFFER:
+                        raise_if_unacceptable(reply)
                     raise_if_final(session, reply, is_repeatable=not once_if)
                 if session.failure and session.failure.why == SILENCE.why:
                     # Endpoints that have never answered must leave time for the others.
@@ -219,6 +221,17 @@ class Connection:
         )
         session.fail(failure)
         return failure
+
+
+def raise_if_unacceptable(failure: Failure) -> None:
+    """A member that cannot take an offer has not failed. Its JSON gateway lacks the path."""
+    if failure.code == INVALID_ARGUMENT and failure.why.startswith("lockstep: "):
+        raise ValueError(failure.why.removeprefix("lockstep: "))
+    if failure.code in (UNIMPLEMENTED, NOT_FOUND):
+        raise RefusedError(
+            "This cluster cannot run jobs or groups. Upgrade all members to the version of this "
+            "library, and run `lockstep upgrade finalize`. etcd cannot run them."
+        )
 
 
 def raise_if_final(session: Session, failure: Failure, is_repeatable: bool) -> None:

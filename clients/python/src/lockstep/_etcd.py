@@ -92,6 +92,7 @@ TIME_TO_LIVE = Method(
     "/etcdserverpb.Lease/LeaseTimeToLive", "Lease", "TimeToLiveReply", "lease/timetolive"
 )
 PIPELINE = Method("/lockstep.Client/Pipeline", "Pipeline", "PipelineReply")
+CHECK_OFFER = Method("/lockstep.Client/CheckOffer", "Txn", "TxnReply", "lockstep/checkoffer")
 
 OLDEST_FIRST = {"sort_target": 2, "sort_order": 1}
 NEWEST_FIRST = {"sort_target": 2, "sort_order": 2}

@@ -22,7 +22,7 @@ class Report:
         self._claim, self._since = claim, monotonic()
         self._facts: dict[str, object] = {"name": claim.name, "kind": claim.kind}
         # A program that uses OpenTelemetry has imported these. Others do not pay for them.
-        self._trace: Any = sys.modules.get("opentelemetry.trace")
+        self._trace: Any = None if claim.is_offer else sys.modules.get("opentelemetry.trace")
         self._context: Any = sys.modules.get("opentelemetry.context")
         self._tracer: Any = None
         self._parent: Any = None

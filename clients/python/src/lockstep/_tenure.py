@@ -137,6 +137,10 @@ class Tenure:
         return max(0, min(self._lease.expires_at, self._expires_at) - monotonic())
 
     @property
+    def key(self) -> str:
+        return self._contender.keys[0].decode()
+
+    @property
     def alarm(self) -> Reason | None:
         """Why the signal has fired."""
         return self.why(State.SIGNALLED)

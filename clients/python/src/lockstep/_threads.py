@@ -22,11 +22,9 @@ from ._native import Latch, can_block
 from ._reads import Leader, candidate_in, oldest, read_leader
 from ._tenure import RELEASE_MAX, State, Tenure
 from ._work.group import Group
-from ._work.host import Host, Recipe
-from ._work.job import Job, Run
-from ._work.plan import Instances, View, prefix_of, read_view
-from ._work.record import Missed, Rules
-from ._work.schedule import schedule_of
+from ._work.instances import Instances, instances_in, read_instances
+from ._work.job import Missed, Run, job_offer, schedule
+from ._work.recipe import Recipe, Steps, ends_program
 
 # After Ctrl-C the process may exit, so an interrupted waiter gets this long to leave the queue.
 LEAVE_MAX = 1
@@ -170,7 +168,7 @@ def yields(function: object) -> bool:
     return inspect.isgeneratorfunction(function) or inspect.isasyncgenfunction(function)
 
 
-class Threads(Host):
+class Threads(Recipe):
     def _check(self, work: object) -> None:
         if not callable(work) or inspect.iscoroutinefunction(work) or yields(work):
             raise TypeError("work must be a plain function; lockstep.aio takes an async one")
@@ -178,13 +176,19 @@ class Threads(Host):
     async def wait(self, latch: Latch, timeout: float | None = None) -> None:
         latch.wait(timeout)
 
-    async def work(self, hold: Hold, subject: object) -> None:
-        finished(self._work, self._work(hold, subject))
+    async def work(self, hold: Hold, subject: object) -> BaseException | None:
+        try:
+            finished(self._work, self._work(hold, subject))
+        except BaseException as error:
+            if ends_program(error):
+                raise
+            return error
+        return None
 
-    def spawn(self, recipe: Callable[[], Recipe]) -> Latch:
+    def spawn(self, steps: Callable[[], Steps]) -> Latch:
         def run() -> None:
             try:
-                run_blocking(recipe())
+                run_blocking(steps())
             finally:
                 ended.set()
 
@@ -205,9 +209,9 @@ class Threads(Host):
         end(tenure)
 
 
-def run_blocking(recipe: Recipe) -> None:
+def run_blocking(steps: Steps) -> None:
     with suppress(StopIteration):
-        recipe.send(None)
+        steps.send(None)
 
 
 class Config[T](BaseConfig[T]):
@@ -348,6 +352,7 @@ class Client(BaseClient):
         missed: Missed = "latest",
         attempts: int = 5,
         backoff: float = 5,
+        time_limit: float | None = None,
         ttl: float = 15,
         margin: float | None = None,
         owner: str | None = None,
@@ -357,7 +362,7 @@ class Client(BaseClient):
         While the cluster is unreachable or full, it logs errors and keeps trying.
 
         Args:
-            name: The job.
+            name: The job, and the lock that each run holds.
             work: Gets the hold and the run. A return finishes the run. To leave the run to
                 another instance when `hold.stopping` fires, raise an exception.
             every: The job is due at each multiple of these seconds since 1970.
@@ -366,13 +371,18 @@ class Client(BaseClient):
             missed: Which times run that an outage or a long run has missed.
             attempts: How often the work may fail for one due time.
             backoff: Seconds to pause after the first failure. They double, up to ten minutes.
+            time_limit: Seconds after which an attempt has failed, and `hold.stopping` fires.
             ttl: As in `lock`.
             margin: As in `lock`.
             owner: As in `lock`.
+
+        Raises:
+            ValueError: The schedule is wrong. The cluster checks it, once it is reached.
+            RefusedError: The cluster is too old for jobs, or is etcd.
         """
-        host = Threads(self, "job", Claim([name], owner, ttl, margin, None), work)
-        rules = Rules(schedule_of(every, cron, timezone), missed, attempts, backoff)
-        run_blocking(Job(host, rules).run())
+        recipe = Threads(self, "job", Claim([name], owner, ttl, margin, None), work)
+        fields = job_offer(every, cron, timezone, missed, attempts, backoff, time_limit)
+        run_blocking(schedule(recipe, fields))
 
     def share(
         self,
@@ -381,6 +391,7 @@ class Client(BaseClient):
         *,
         partitions: int,
         value: str = "",
+        instance: str | None = None,
         ttl: float = 15,
         margin: float | None = None,
         owner: str | None = None,
@@ -395,6 +406,7 @@ class Client(BaseClient):
                 `hold.stopping` fires. If it ends sooner, it is started again after a pause.
             partitions: Their number, which all instances must agree on. The first is 0.
             value: What this instance publishes, such as its address.
+            instance: A name by which this instance gets its partitions back after a restart.
             ttl: As in `lock`.
             margin: As in `lock`.
             owner: As in `lock`.
@@ -402,18 +414,17 @@ class Client(BaseClient):
         Raises:
             RefusedError: Live instances have another number of partitions.
         """
-        host = Threads(self, "group", Claim([name], owner, ttl, margin, None), work)
-        run_blocking(Group(host, partitions, value).run())
+        recipe = Threads(self, "group", Claim([name], owner, ttl, margin, None), work)
+        run_blocking(Group(recipe).run(partitions, value, instance))
 
     def instances(self, name: str) -> Instances:
         """Returns the live instances of a group."""
-        view, _ = self._call(partial(read_view, text("name", name))).result()
-        return view.instances()
+        return self._call(partial(read_instances, text("name", name))).result()
 
     def watch_instances(self, name: str) -> Config[Instances]:
         """Like `instances`, as a value that stays current."""
-        prefix = prefix_of(text("name", name))
-        return self.config(prefix, lambda keys: View(name, keys).instances())
+        prefix = f"{text('name', name)}.group/"
+        return self.config(prefix, partial(instances_in, name))
 
     def get(self, key: str) -> bytes | None:
         """Returns a key's value from a linearizable read, or `None` if it does not exist."""

@@ -33,11 +33,9 @@ from ._reads import Leader, candidate_in, oldest, read_leader
 from ._steps import interrupted_steps, track_steps
 from ._tenure import State, Tenure, enclosing
 from ._work.group import Group
-from ._work.host import Host, Recipe
-from ._work.job import Job, Run
-from ._work.plan import Instances, View, prefix_of, read_view
-from ._work.record import Missed, Rules
-from ._work.schedule import schedule_of
+from ._work.instances import Instances, instances_in, read_instances
+from ._work.job import Missed, Run, job_offer, schedule
+from ._work.recipe import Recipe, Steps, ends_program
 
 __all__ = ["Client", "Config", "Hold", "Lock", "Signal", "connect"]
 
@@ -217,7 +215,7 @@ async def _end(tenure: Tenure) -> None:
         tenure.report_end()
 
 
-class _Tasks(Host):
+class _Tasks(Recipe):
     def __init__(self, *args: Any) -> None:
         super().__init__(*args)
         self._spawned: set[asyncio.Task[None]] = set()
@@ -231,7 +229,7 @@ class _Tasks(Host):
     async def wait(self, latch: Latch, timeout: float | None = None) -> None:
         await latch.wait_async(timeout)
 
-    async def work(self, hold: Hold, subject: object) -> None:
+    async def work(self, hold: Hold, subject: object) -> BaseException | None:
         """The work has a task of its own, so that no cancellation within it can end the call."""
 
         async def run() -> None:
@@ -242,19 +240,27 @@ class _Tasks(Host):
                 )
                 await self._work(hold, subject)
 
-        tenure, caller = hold._tenure, asyncio.current_task()
-        assert caller
-        before, task = caller.cancelling(), asyncio.create_task(run())
+        tenure, task, cancellation = hold._tenure, asyncio.create_task(run()), None
+        while not task.done():
+            try:
+                await asyncio.wait([task])
+            except asyncio.CancelledError as error:
+                cancellation = error
+                self.stop.set()
+                task.cancel()
         try:
-            await task
-        except asyncio.CancelledError as error:
-            raise RuntimeError("The work was cancelled") from error
+            task.result()
+        except BaseException as error:
+            if ends_program(error):
+                raise
+            return error
         finally:
-            if caller.cancelling() > before:  # Also if the work has caught the cancellation.
-                raise asyncio.CancelledError
+            if cancellation:  # Also if the work has caught it.
+                raise cancellation
+        return None
 
-    def spawn(self, recipe: Callable[[], Recipe]) -> Latch:
-        ended, task = Latch(), asyncio.create_task(recipe(), context=self._context.copy())
+    def spawn(self, steps: Callable[[], Steps]) -> Latch:
+        ended, task = Latch(), asyncio.create_task(steps(), context=self._context.copy())
         self._spawned.add(task)
         task.add_done_callback(self._spawned.discard)
         task.add_done_callback(lambda _: ended.set())
@@ -401,6 +407,7 @@ class Client(BaseClient):
         missed: Missed = "latest",
         attempts: int = 5,
         backoff: float = 5,
+        time_limit: float | None = None,
         ttl: float = 15,
         margin: float | None = None,
         owner: str | None = None,
@@ -410,9 +417,9 @@ class Client(BaseClient):
         `hold.signal` cancels `work`. So does a cancellation of this call, and then another instance
         repeats the run. The arguments are those of `lockstep.Client.schedule`.
         """
-        host = _Tasks(self, "job", Claim([name], owner, ttl, margin, None), work)
-        rules = Rules(schedule_of(every, cron, timezone), missed, attempts, backoff)
-        await Job(host, rules).run()
+        recipe = _Tasks(self, "job", Claim([name], owner, ttl, margin, None), work)
+        fields = job_offer(every, cron, timezone, missed, attempts, backoff, time_limit)
+        await schedule(recipe, fields)
 
     async def share(
         self,
@@ -421,6 +428,7 @@ class Client(BaseClient):
         *,
         partitions: int,
         value: str = "",
+        instance: str | None = None,
         ttl: float = 15,
         margin: float | None = None,
         owner: str | None = None,
@@ -430,18 +438,17 @@ class Client(BaseClient):
         Each partition has a task. `hold.signal` cancels it, and so does a cancellation of this
         call. The arguments are those of `lockstep.Client.share`.
         """
-        host = _Tasks(self, "group", Claim([name], owner, ttl, margin, None), work)
-        await Group(host, partitions, value).run()
+        recipe = _Tasks(self, "group", Claim([name], owner, ttl, margin, None), work)
+        await Group(recipe).run(partitions, value, instance)
 
     async def instances(self, name: str) -> Instances:
         """Returns the live instances of a group."""
-        view, _ = await self._call(partial(read_view, text("name", name))).result_async()
-        return view.instances()
+        return await self._call(partial(read_instances, text("name", name))).result_async()
 
     async def watch_instances(self, name: str) -> Config[Instances]:
         """Like `instances`, as a value that stays current."""
-        prefix = prefix_of(text("name", name))
-        return await self.config(prefix, lambda keys: View(name, keys).instances())
+        prefix = f"{text('name', name)}.group/"
+        return await self.config(prefix, partial(instances_in, name))
 
     async def get(self, key: str) -> bytes | None:
         """Returns a key's value from a linearizable read, or `None` if it does not exist."""

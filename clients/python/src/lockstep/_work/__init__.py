@@ -1,1 +1,1 @@
-"""Scheduled jobs and shared work. docs/internals/client.md has the design and the formats."""
+"""Scheduled jobs and shared work. docs/internals/controller.md has the protocol."""

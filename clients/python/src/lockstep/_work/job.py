@@ -1,21 +1,24 @@
-"""A scheduled job. Each instance sleeps by its own clock, and the record decides under the lock."""
+"""A scheduled job. For each order, the instance takes the job's lock, works and reports."""
 
-import time
-from datetime import datetime
+from contextlib import AsyncExitStack, suppress
+from datetime import UTC, datetime, timedelta
 from functools import partial
-from typing import NamedTuple
+from typing import Literal, NamedTuple
+from zoneinfo import ZoneInfo
 
+from .._arguments import seconds, text
 from .._base import BaseHold
-from .._errors import ConflictError
+from .._errors import ClientClosedError, ConflictError, RefusedError
+from .._etcd import Fields
 from .._keys import Write, read_entry
 from .._native import Latch
-from .host import Host, Stopped, to_json
-from .record import Record, Rules, Start, Wait, record_of
-from .schedule import datetime_of
+from .offer import Offer, Order, serve, to_json
+from .recipe import Recipe, Stopped, first_of, summary
 
-# The wall clock can jump and the record can change, so no sleep is longer.
-SLEEP_MAX = 60
-SKEW_MS_MAX = 3_600_000
+Missed = Literal["latest", "all", "none"]
+
+# After its report, an instance keeps its offer until that is recorded, but no longer than this.
+RECORDED_WITHIN = 3
 
 
 class Run(NamedTuple):
@@ -27,90 +30,99 @@ class Run(NamedTuple):
     """Above 1 after a failure or an interruption."""
 
 
-def now() -> int:
-    return time.time_ns() // 10**6
+def job_offer(
+    every: float | None,
+    cron: str | None,
+    timezone: str | ZoneInfo | None,
+    missed: Missed,
+    attempts: int,
+    backoff: float,
+    time_limit: float | None,
+) -> Fields:
+    """Checks the types, and the durations in their unit. The cluster checks the rest."""
+
+    def ms(what: str, value: float, least: float) -> int:
+        return round(seconds(what, value, least, 366 * 86_400) * 1000)
+
+    fields: Fields = {"missed": missed, "attempts": attempts, "backoff": ms("backoff", backoff, 0)}
+    fields["timeLimit"] = None if time_limit is None else ms("time_limit", time_limit, 0.001)
+    if every is None and cron is not None and timezone is not None:
+        zone = timezone.key if isinstance(timezone, ZoneInfo) else timezone
+        return fields | {"cron": text("cron", cron), "timeZone": text("timezone", zone)}
+    if every is None or cron is not None or timezone is not None:
+        raise TypeError("Give either every, or cron with a timezone such as 'Europe/Berlin'")
+    return fields | {"every": ms("every", every, 1)}
 
 
-class Job:
-    def __init__(self, host: Host, rules: Rules) -> None:
-        self._host, self._rules = host, rules
-        self._lock, self._key = f"{host.name}.job/run", f"{host.name}.job/record"
-        self._is_new = True
-        # As last read or written. Each write expects it.
-        self._revision = 0
+async def schedule(recipe: Recipe, fields: Fields) -> None:
+    async def obey(offer: Offer, order: Order, unwanted: Latch) -> None:
+        if not order.revision or await Attempt(recipe, order).make(offer):
+            await recipe.wait(unwanted)
 
-    async def run(self) -> None:
-        await self._host.repeat(self._turn)
+    await serve(recipe, fields, "run/to-", obey)
 
-    async def _turn(self) -> None:
-        host = self._host
-        record = await self._read(host.stop)
-        if not isinstance(step := self._rules.step(record, now(), self._is_new), Wait):
-            async with host.hold(self._lock, host.stop, is_brief=True) as hold:
-                return await self._act(hold)
-        if record["after"] > now() + SKEW_MS_MAX:
-            host.warn(
-                f"is recorded as done until {datetime_of(record['after'])}, so a clock is or was "
-                f"wrong. Once it is right, delete the key {self._key!r}."
-            )
-        await host.sleep(min((step.until - now()) / 1000, SLEEP_MAX), host.stop)
 
-    async def _act(self, hold: BaseHold) -> None:
-        host, rules, tenure = self._host, self._rules, hold._tenure
-        before = await self._read(tenure.stopping)
-        step = rules.step(before, now(), self._is_new)
-        if isinstance(step, Start) and step.pause_seconds:
-            await host.sleep(step.pause_seconds, tenure.stopping)
-        if isinstance(step, Wait) or tenure.is_stopping():
-            return
-        if not isinstance(step, Start):
-            return await self._write(step, tenure.stopping)
-        record = rules.started(before, step.due, host.owner, hold.token, now())
-        await self._write(record, tenure.stopping)
-        has_failed = await self._attempt(hold, Run(datetime_of(step.due), record["run"]["attempt"]))
-        # The work was done under the hold. That stays true if an outage now ends the hold.
-        await self._write(rules.ended(record, has_failed, now()), host.stop)
+class Attempt:
+    def __init__(self, recipe: Recipe, order: Order) -> None:
+        self._recipe, self._order, self._has_reported = recipe, order, False
+        due = datetime.fromtimestamp(0, UTC) + timedelta(milliseconds=order.fields["due"])
+        self._run = Run(due, order.fields["attempt"])
+        self._title = f"attempt {self._run.attempt} for {due}"
+        # That of the report. It is 0 once the run is no longer this instance's.
+        self._revision = order.revision
 
-    async def _attempt(self, hold: BaseHold, run: Run) -> bool:
-        """Returns whether the work failed. Raises if it was interrupted, which is no failure."""
-        tenure = hold._tenure
-        # Work that returned at once on this signal would be recorded as done.
-        if tenure.is_stopping():
-            raise Stopped
+    async def make(self, offer: Offer) -> bool:
+        """Returns False if the order is still to be obeyed. Work outlasts the offer."""
+        recipe = self._recipe
         try:
-            await self._host.work(hold, run)
-        except Exception as error:
-            if tenure.is_stopping():
-                raise Stopped from None
-            self._host.warn(f"failed in attempt {run.attempt} for {run.due}", error)
-            return True
-        # Work that has released its own hold was not interrupted.
-        if tenure.loss():
-            raise Stopped
-        return False
+            async with AsyncExitStack() as stack:
+                stop = stack.enter_context(first_of(self._order.outdated, recipe.stop))
+                try:
+                    hold = await stack.enter_async_context(recipe.hold(recipe.claim.name, stop))
+                except RefusedError as refusal:
+                    await self._end(0, "failed", refusal)
+                else:
+                    if not (offer.tenure.is_stopping() or hold._tenure.is_stopping()):
+                        await self._work(offer, hold)
+        finally:
+            if self._has_reported and not offer.tenure.is_inherited:
+                await recipe.wait(self._order.outdated, RECORDED_WITHIN)
+        return self._has_reported
 
-    async def _read(self, stop: Latch) -> Record:
-        entry = await self._host.read(partial(read_entry, self._key), stop)
-        self._revision = entry.revision if entry else 0
-        return self._seen(record_of(entry)) if entry else {}
+    async def _work(self, offer: Offer, hold: BaseHold) -> None:
+        tenure = hold._tenure
+        await self._report({"outcome": "running", "token": hold.token, "lock": tenure.key})
+        outcome, failure = "stopped", None
+        try:
+            if self._revision:
+                outcome, failure = await self._recipe.attempt(offer.tenure, hold, self._run)
+        except BaseException as error:  # The program is ending.
+            # Work that exits each time must not be repeated without limit.
+            if isinstance(error, SystemExit) and not tenure.is_stopping():
+                outcome = "lost"
+            self._recipe.stop.set()
+            raise
+        finally:
+            if self._revision and not tenure.is_inherited:
+                with suppress(Stopped, ClientClosedError):
+                    await self._end(hold.token, outcome, failure)
 
-    def _seen(self, record: Record) -> Record:
-        self._is_new = self._is_new and not self._rules.has_own_schedule(record)
-        return record
+    async def _end(self, token: int, outcome: str, failure: BaseException | None) -> None:
+        if outcome in ("failed", "lost"):
+            what = "failed" if outcome == "failed" else "has lost its hold"
+            self._recipe.warn(f"{what} in {self._title}", failure)
+        await self._report({"outcome": outcome, "token": token, "error": summary(failure)})
+        if outcome == "succeeded" and not self._revision:
+            self._recipe.warn(f"has succeeded in {self._title}, but that may not count")
 
-    async def _write(self, record: Record, stop: Latch) -> None:
-        """Raises `Stopped` if someone else has changed the record."""
-        host, value = self._host, to_json(record).encode()
+    async def _report(self, fields: Fields) -> None:
+        recipe, key, value = self._recipe, f"{self._recipe.folder}report", to_json(fields).encode()
 
-        async def write() -> int:
+        async def put() -> int:
             try:
-                return await host.send(partial(Write(self._key, self._revision).put, value))
-            except ConflictError:
-                # An attempt that got no answer may have written it.
-                found = await host.send(partial(read_entry, self._key))
-                if found and found.value == value:
-                    return found.revision
-                raise Stopped from None
+                return await recipe.send(partial(Write(key, self._revision).put, value))
+            except ConflictError:  # A put that got no answer may have written it.
+                found = await recipe.send(partial(read_entry, key))
+                return found.revision if found and found.value == value else 0
 
-        self._revision = await host.persist(write, stop)
-        self._seen(record)
+        self._revision, self._has_reported = await recipe.persist(put, recipe.stop), True

@@ -1,6 +1,6 @@
-"""What jobs and groups need from the client, and how they get through an outage.
+"""One call of `schedule` or `share`: its locks, its work, and how it gets through an outage.
 
-A recipe is a coroutine that awaits only its `Host`. For asyncio, the host's methods suspend. For
+Jobs and groups are coroutines that await only their `Recipe`. For asyncio, its methods suspend. For
 threads they block, so one `send` runs the whole coroutine in the caller's thread, without a loop.
 """
 
@@ -11,6 +11,7 @@ from contextlib import ExitStack, asynccontextmanager, contextmanager, suppress
 from contextvars import copy_context
 from functools import partial
 from logging import ERROR
+from traceback import format_exception_only
 from typing import Any
 
 from .._arguments import Claim
@@ -26,41 +27,42 @@ from .._errors import (
     is_no_space,
 )
 from .._log import log
-from .._native import Latch
-from .._tenure import Tenure
+from .._native import Latch, gevent
+from .._tenure import State, Tenure
 
-Recipe = Coroutine[Any, Any, None]
+Steps = Coroutine[Any, Any, None]
 
 PAUSE = 1
+ERROR_LENGTH_MAX = 500
 
 
 class Stopped(Exception):
     """Ends one step of a recipe, because its hold is lost or was asked to stop."""
 
 
-class Host(ABC):
+class Recipe(ABC):
     def __init__(
-        self, client: BaseClient, kind: str, terms: Claim, work: Callable[[Any, Any], Any]
+        self, client: BaseClient, kind: str, claim: Claim, work: Callable[[Any, Any], Any]
     ) -> None:
-        """`terms` has the caller's name, owner, `ttl` and `margin`."""
+        """`claim` has the caller's name, owner, `ttl` and `margin`."""
         self._check(work)
-        self.client, self.name, self.owner = client, terms.name, terms.value
+        self.client, self.claim, self.folder = client, claim, f"{claim.name}.{kind}/"
         # Is set when the client closes, and by `fail`.
         self.stop = Latch()
-        self._kind, self._terms, self._work = kind, terms, work
+        self.failure: BaseException | None = None
+        self._kind, self._work = kind, work
         self._context = copy_context()
-        self._failure: BaseException | None = None
-        self._last_warning = ""
+        self._last_outage = ""
 
     @abstractmethod
     async def wait(self, latch: Latch, timeout: float | None = None) -> None: ...
 
     @abstractmethod
-    async def work(self, hold: Any, subject: object) -> None:
-        """Runs the program's work."""
+    async def work(self, hold: Any, subject: object) -> BaseException | None:
+        """Runs the program's work, and returns what that has raised, unless the call is ending."""
 
     @abstractmethod
-    def spawn(self, recipe: Callable[[], Recipe]) -> Latch:
+    def spawn(self, steps: Callable[[], Steps]) -> Latch:
         """Starts a thread or task. Returns the latch of its end."""
 
     @abstractmethod
@@ -78,25 +80,31 @@ class Host(ABC):
     @abstractmethod
     async def _end(self, tenure: Tenure) -> None: ...
 
-    async def repeat(self, step: Callable[[], Awaitable[None]]) -> None:
-        self.client._assert_open()
-        with self.client._engines.closed.calling(self.stop.set):
-            while not self.stop.is_set:
-                with suppress(Stopped, ClientClosedError):
-                    await step()
-        if self._failure:
-            raise self._failure
-
     def fail(self, error: BaseException) -> None:
-        self._failure = self._failure or error
+        self.failure = self.failure or error
         self.stop.set()
 
+    async def attempt(
+        self, offer: Tenure, hold: BaseHold, subject: object
+    ) -> tuple[str, BaseException | None]:
+        """Runs the work while the offer is held. Returns the outcome, and a failure's error."""
+        tenure = hold._tenure
+        is_skipped = offer.is_stopping() or tenure.is_stopping()
+        failure = None if is_skipped else await self.work(hold, subject)
+        if failure is not None:  # Work that has returned is judged only by what it was told.
+            tenure.check()
+        if tenure.alarm in ("unconfirmed", "removed"):
+            return "lost", None
+        told = tenure.alarm if failure is None else tenure.why(State.FINISHING)
+        if is_skipped or told not in (None, "released"):
+            return "stopped", None
+        return "succeeded" if failure is None else "failed", failure
+
     @asynccontextmanager
-    async def hold(
-        self, name: str, stop: Latch, value: str | None = None, is_brief: bool = False
-    ) -> AsyncIterator[BaseHold]:
-        """`stop` ends the wait, or fires `hold.stopping`. A brief hold is the root of a trace."""
-        claim = Claim([name], value or self.owner, self._terms.ttl, self._terms.margin, None)
+    async def hold(self, name: str, stop: Latch, offer: str = "") -> AsyncIterator[BaseHold]:
+        """`stop` ends the wait, or fires `hold.stopping`. A run's hold is the root of a trace."""
+        claim = Claim([name], offer or self.claim.value, self.claim.ttl, self.claim.margin, None)
+        claim.is_offer, is_brief = bool(offer), self._kind == "job" and not offer
 
         def ask_to_stop(tenure: Tenure) -> None:
             tenure.ask_to_stop("closed" if self.client._engines.is_closed else "step-down")
@@ -125,12 +133,14 @@ class Host(ABC):
         is_first = True
         while True:
             try:
-                return await request()
+                result, self._last_outage = await request(), ""
+                return result
             except ClientError as error:
                 is_down = isinstance(error, UnreachableError | UnknownOutcomeError)
                 if not (is_down or is_no_space(error)):
                     raise
-                if is_first and not stop.is_set:
+                if is_first and not stop.is_set and str(error) != self._last_outage:
+                    self._last_outage = str(error)  # Each partition notices it.
                     self.warn(f"keeps trying to reach the cluster. {error}")
             is_first = False
             await self.sleep(PAUSE, stop)
@@ -142,20 +152,27 @@ class Host(ABC):
             raise Stopped
         return outcome.result()
 
-    async def read[T](self, request: Callable[[Connection], Awaitable[T]], stop: Latch) -> T:
-        return await self.persist(partial(self.send, request, stop), stop)
-
     async def sleep(self, seconds: float, stop: Latch) -> None:
         await self.wait(stop, seconds)
         if stop.is_set:
             raise Stopped
 
-    def warn(self, what: str, error: Exception | None = None) -> None:
+    def warn(self, what: str, error: BaseException | None = None) -> None:
         """Nothing else shows the program an error of its work, so the record has the traceback."""
-        if error or what != self._last_warning:
-            args = self._kind.title(), self.name, what
-            log(ERROR, self._kind, "%s %r %s", *args, error=error, name=self.name)
-        self._last_warning = what
+        name = self.claim.name
+        log(ERROR, self._kind, "%s %r %s", self._kind.title(), name, what, error=error, name=name)
+
+
+def ends_program(error: BaseException) -> bool:
+    """gevent cancels a call with `GreenletExit`."""
+    is_killed = (green := gevent()) and isinstance(error, green.GreenletExit)
+    return bool(is_killed) or isinstance(error, KeyboardInterrupt | SystemExit)
+
+
+def summary(error: BaseException | None) -> str | None:
+    if error is None:
+        return None
+    return "".join(format_exception_only(error)).strip()[:ERROR_LENGTH_MAX]
 
 
 @contextmanager
@@ -165,14 +182,6 @@ def first_of(*latches: Latch) -> Iterator[Latch]:
         for latch in latches:
             listening.enter_context(latch.calling(either.set))
         yield either
-
-
-def is_whole(value: Any, least: float, most: float) -> bool:
-    return isinstance(value, int) and not isinstance(value, bool) and least <= value <= most
-
-
-def to_json(value: object) -> str:
-    return json.dumps(value, ensure_ascii=False, separators=(",", ":"))
 
 
 def object_in(data: bytes) -> dict[str, Any]:
