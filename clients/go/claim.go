@@ -34,6 +34,8 @@ type claim struct {
 	permits                    int
 	ttl, margin, wait          time.Duration
 	hasMargin, hasWait, isTerm bool
+	// An offer stays out of the status and the traces.
+	isOffer bool
 }
 
 func newClaim(options []LockOption, names ...string) (claim, error) {

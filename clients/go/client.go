@@ -173,7 +173,9 @@ func (c *Client) acquire(ctx context.Context, claim claim, isManual bool) (conte
 	}
 	ctx = report.granted(k.token, isManual || claim.isTerm)
 	hold := newHold(ctx, k, report)
-	c.holds.Store(hold, nil)
+	if !claim.isOffer {
+		c.holds.Store(hold, nil)
+	}
 	go func() { hold.keep(); c.running.Done() }()
 	return ctx, hold, nil
 }

@@ -22,7 +22,7 @@ var (
 	ErrRefused = errors.New("the cluster refused the request")
 	// ErrClosed means that the client was closed.
 	ErrClosed = errors.New("the client is closed")
-	// ErrInvalid means that an argument is wrong. Nothing was sent.
+	// ErrInvalid means that an argument is wrong. Nothing was written.
 	ErrInvalid = errors.New("invalid argument")
 )
 

@@ -3,7 +3,6 @@ module lockstep.invalid/lockstep
 go 1.27
 
 require (
-	github.com/robfig/cron/v3 v3.0.1
 	go.opentelemetry.io/otel v1.48.0
 	go.opentelemetry.io/otel/trace v1.48.0
 	google.golang.org/grpc v1.86.0

@@ -2,21 +2,19 @@ package lockstep
 
 import (
 	"context"
-	"crypto/rand"
-	"encoding/hex"
 	"encoding/json"
 	"errors"
 	"fmt"
-	"slices"
+	"strconv"
+	"sync"
 	"time"
 	"unicode/utf8"
 )
 
 const (
-	// A plan for this many has under 400 KB.
-	partitionsMax = 65_536
-	// Each instance leaves a new plan to those before it for this long, so mostly one writes it.
-	planTurn = 200 * time.Millisecond
+	reportEvery = 250 * time.Millisecond
+	// Work that has lasted this long no longer counts as failing. No pause before a restart is longer.
+	healthyAfter = 30 * time.Second
 )
 
 // A Group describes shared work.
@@ -25,16 +23,8 @@ type Group struct {
 	Partitions int
 	// Value is what this instance publishes, such as its address.
 	Value string
-}
-
-// An Instance is a live member of a group.
-type Instance struct {
-	// ID is new whenever the instance joins.
-	ID    string `json:"id"`
-	Owner string `json:"owner"`
-	Value string `json:"value"`
-	// Partitions is its share. A partition that is moving here may still be with its last holder.
-	Partitions []int `json:"partitions"`
+	// Instance is a name that stays the same across restarts. With it, a restarted instance gets its partitions back.
+	Instance string
 }
 
 // PartitionWork serves one partition until [Hold.Stopping] is closed. Its context is that of [Work].
@@ -42,153 +32,131 @@ type PartitionWork func(ctx context.Context, hold *Hold, partition int) error
 
 // Share spreads the partitions evenly over all instances that make this call, and calls work on a
 // goroutine for each partition of this one. When a partition moves, its work has the grace to finish.
-// Work that ends earlier is called again after a pause, and its error or panic is logged.
+// Work that ends earlier is called again after a pause. An error or a panic is logged, and can move the partition.
 //
 // Share waits out an outage. Once all work has ended, it returns nil if the client has closed, the
 // error of ctx, or a refusal. It is refused while live instances have another number of partitions.
 func (c *Client) Share(ctx context.Context, name string, group Group, work PartitionWork, options ...LockOption) error {
-	switch {
-	case group.Partitions < 1 || group.Partitions > partitionsMax:
-		return invalid("Partitions must be from 1 to %d, not %d", partitionsMax, group.Partitions)
-	case !utf8.ValidString(group.Value):
-		return invalid("Value must be UTF-8 text")
-	case work == nil:
+	if !utf8.ValidString(group.Value) || !utf8.ValidString(group.Instance) {
+		return invalid("Value and Instance must be UTF-8 text")
+	} else if work == nil {
 		return invalid("work is nil")
 	}
 	return c.runRecipe(ctx, "group", name, options, func(r *recipe) error {
-		g := groupInstance{r, name, group, &partitions{recipe: r, work: work, tasks: map[int]*partitionTask{}}}
-		defer g.partitions.awaitEnd()
-		for {
-			if err := g.term(); err != nil {
-				return err
-			}
+		fields := map[string]any{"partitions": group.Partitions, "owner": r.claim.owner, "value": group.Value,
+			"ttl": r.claim.ttl.Milliseconds(), "reports": true}
+		if group.Instance != "" {
+			fields["instance"] = group.Instance
 		}
+		g := &sharedWork{recipe: r, work: work, tasks: map[int]*partitionTask{}}
+		defer g.started.Wait()
+		return r.serve(fields, "to-", g.obey)
 	})
 }
 
-// Instances returns the live instances of a group, in the order of their ids.
-func (c *Client) Instances(ctx context.Context, name string) ([]Instance, error) {
-	if err := checkText("the name", name); err != nil {
-		return nil, err
-	}
-	view, _, err := c.readView(ctx, name)
-	if err != nil {
-		return nil, err
-	}
-	return view.instances(), nil
-}
-
-// WatchInstances is like [Client.Instances], as a value that stays current. See [WatchConfig].
-func (c *Client) WatchInstances(ctx context.Context, name string) (*Config[[]Instance], error) {
-	if err := checkText("the name", name); err != nil {
-		return nil, err
-	}
-	return WatchConfig(ctx, c, groupPrefix(name), func(keys map[string][]byte) ([]Instance, error) {
-		view, err := viewOf(name, keys)
-		return view.instances(), err
-	})
-}
-
-// readView also returns the revision of the plan's key, or 0.
-func (c *Client) readView(ctx context.Context, name string) (view groupView, revision int64, err error) {
-	entries, err := c.List(ctx, groupPrefix(name))
-	if err != nil {
-		return view, 0, err
-	}
-	keys := map[string][]byte{}
-	for _, entry := range entries {
-		key := entry.Key[len(groupPrefix(name)):]
-		if keys[key] = entry.Value; key == planKey {
-			revision = entry.Revision
-		}
-	}
-	view, err = viewOf(name, keys)
-	return view, revision, err
-}
-
-// A groupInstance holds a lock of its own, follows the group's plan, and replaces a plan that does
-// not name exactly the live instances.
-type groupInstance struct {
+// sharedWork has the partitions of one instance. An order only says which to ask for: their locks exclude.
+type sharedWork struct {
 	*recipe
-	name       string
-	group      Group
-	partitions *partitions
+	work PartitionWork
+	// The newest task of each partition, also if it is no longer wanted.
+	tasks   map[int]*partitionTask
+	started sync.WaitGroup
+	// A partitionFailure for each task whose work has failed last.
+	failures   sync.Map
+	reported   string
+	reportedAt time.Time
 }
 
-// term joins the group with a new id, so that a plan from before a loss gives it nothing.
-func (g groupInstance) term() error {
-	random := make([]byte, 8)
-	if _, err := rand.Read(random); err != nil {
-		return err
-	}
-	id := hex.EncodeToString(random)
-	value, _ := json.Marshal(groupMember{g.group.Partitions, g.claim.owner, g.group.Value})
-	return g.withLock(g.running, groupPrefix(g.name)+instancesPrefix+id, string(value), true, func(membership turn) error {
-		var keys *Config[map[string][]byte]
-		if err := g.persist(membership.unstopped, func() (err error) {
-			keys, err = WatchConfig(membership.unstopped, g.client, groupPrefix(g.name),
-				func(all map[string][]byte) (map[string][]byte, error) { return all, nil })
-			return err
-		}); err != nil {
-			return err
-		}
-		defer keys.Close()
-		defer g.partitions.keep(nil, membership)
-		for {
-			all, changed := keys.current()
-			if err := g.follow(id, membership, all, changed); err != nil {
-				return err
-			}
-		}
-	})
+type partitionTask struct {
+	partition int
+	wanted    context.Context
+	stop      context.CancelFunc
+	ended     chan struct{}
 }
 
-// follow acts on the group's keys until they change.
-func (g groupInstance) follow(id string, membership turn, keys map[string][]byte, changed <-chan struct{}) error {
-	ctx, ours := membership.unstopped, g.group.Partitions
-	view, err := viewOf(g.name, keys)
-	if err != nil {
-		return err
-	}
-	if count := view.count(); count != 0 && count != ours {
-		return fmt.Errorf("%w: group %q has live instances with %d partitions, not %d; use the same number, or first stop all of them",
-			ErrRefused, g.name, count, ours)
-	}
-	g.partitions.keep(view.plan.Shares[id], membership)
-	var planIsDue <-chan time.Time
-	if ids := view.idsWith(ours); !view.plan.isCurrent(ours, ids) {
-		planIsDue = time.After(time.Duration(slices.Index(ids, id)) * planTurn)
-	}
-	for ; ; planIsDue = time.After(retryAfter) {
-		select {
-		case <-changed:
-			return nil
-		case <-ctx.Done():
-			return cancellation(ctx)
-		case <-planIsDue:
-			if err := g.persist(ctx, func() error { return g.replan(ctx) }); err != nil {
-				return err
-			}
-		}
-	}
+type partitionFailure struct {
+	count int
+	text  string
+	// It is zero unless the work is running again.
+	since time.Time
 }
 
-func (g groupInstance) replan(ctx context.Context) error {
-	view, revision, err := g.client.readView(ctx, g.name)
-	ours := g.group.Partitions
-	ids := view.idsWith(ours)
-	if err != nil || view.count() != ours || view.plan.isCurrent(ours, ids) {
-		return err
-	}
-	if revision != 0 && view.plan.Partitions != ours {
-		// Partition 6 of 64 has the data of 70 of 128, so all work on the old ones must have ended.
-		if held, err := g.client.List(ctx, partitionsPrefix(g.name)); err != nil || len(held) > 0 {
-			return err
+func (f partitionFailure) isOver() bool {
+	return !f.since.IsZero() && time.Since(f.since) >= healthyAfter
+}
+
+func (g *sharedWork) obey(wanted context.Context, held offer, given *order) (err error) {
+	isWanted := map[int]bool{}
+	for _, partition := range given.Partitions {
+		isWanted[partition] = true
+		if before := g.tasks[partition]; before == nil || before.wanted.Err() != nil {
+			task := &partitionTask{partition: partition, ended: make(chan struct{})}
+			task.wanted, task.stop = context.WithCancel(held.unstopped)
+			g.tasks[partition] = task
+			g.started.Go(func() { g.run(task, before, held) })
 		}
 	}
-	text, _ := json.Marshal(view.plan.balanced(ours, ids))
-	if _, err = g.client.Put(ctx, groupPrefix(g.name)+planKey, text, IfRevision(revision)); errors.Is(err, ErrConflict) {
-		return nil
+	for partition, task := range g.tasks {
+		if !isWanted[partition] {
+			task.stop()
+		}
+	}
+	for err == nil && sleep(wanted, time.Until(g.reportedAt.Add(reportEvery))) {
+		if g.reportedAt = time.Now(); given.revision != 0 {
+			err = g.persist(wanted, func() error { return g.report(held, given.Ask) })
+		}
 	}
 	return err
+}
+
+// report sends a request only if the answer or the failures have changed.
+func (g *sharedWork) report(held offer, ask int) error {
+	counts := map[int]int{}
+	fields := map[string]any{"answer": ask, "failures": counts}
+	for key, value := range g.failures.Range {
+		if task, failure := key.(*partitionTask), value.(partitionFailure); task.wanted.Err() == nil && !failure.isOver() {
+			counts[task.partition], fields["error"] = min(failure.count, 2), failure.text
+		}
+	}
+	if news := fmt.Sprint(held.id, " ", ask, counts); news != g.reported {
+		g.reported = "" // The commit may be applied without an answer.
+		text, _ := json.Marshal(fields)
+		if _, err := held.Commit(held.unstopped, Put(g.folder()+"reports/"+held.id, text)); err != nil {
+			return err
+		}
+		g.reported = news
+	}
+	return nil
+}
+
+func (g *sharedWork) run(task, before *partitionTask, held offer) {
+	defer close(task.ended)
+	defer g.failures.Delete(task)
+	if before != nil {
+		<-before.ended
+	}
+	var last partitionFailure
+	for task.wanted.Err() == nil {
+		var outcome string
+		var failure error
+		if err := g.withLock(task.wanted, g.claim, g.claim.title()+".partition/"+strconv.Itoa(task.partition), func(t turn) error {
+			if last.since = time.Now(); last.count > 0 {
+				g.failures.Store(task, last)
+			}
+			outcome, failure = g.attempt(held, t, func() error { return g.work(t.ctx, t.Hold, task.partition) })
+			return nil
+		}); errors.Is(err, ErrRefused) {
+			failure = err
+		}
+		if outcome == "succeeded" || last.isOver() {
+			last.count = 0
+			g.failures.Delete(task)
+		}
+		if failure != nil {
+			last = partitionFailure{count: last.count + 1, text: summary(failure)}
+			g.failures.Store(task, last)
+			g.warn("A partition's work has failed, and will be tried again", "partition", task.partition, "error", failure)
+		}
+		sleep(task.wanted, min(retryAfter<<min(max(last.count-1, 0), 5), healthyAfter))
+	}
 }

@@ -217,6 +217,13 @@ func (h *Hold) askToStop(reason Reason, now time.Time) {
 	}
 }
 
+// told returns why the holder was asked to stop, and why its context was cancelled. It does not read the clock.
+func (h *Hold) told() (asked, alarm Reason) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return h.asked, h.alarm
+}
+
 // byKind chooses a state. Work under a lock has an end of its own, but a leader works until it is told to stop.
 func (h *Hold) byKind(forLock, forTerm state) state {
 	if h.contender.claim.isTerm {

@@ -20,9 +20,9 @@ type recipe struct {
 	claim  claim
 	caller context.Context
 	// It ends with the caller's context, when the client closes, and with fail.
-	running     context.Context
-	fail        context.CancelCauseFunc
-	lastWarning atomic.Value
+	running    context.Context
+	fail       context.CancelCauseFunc
+	lastOutage atomic.Value
 }
 
 // A turn is a hold of a recipe.
@@ -66,13 +66,12 @@ func (c *Client) runRecipe(ctx context.Context, kind, name string, options []Loc
 
 // withLock waits for a lock, calls body, and releases the lock. The end of wanted ends the wait, or
 // asks the holder to finish. After that or a loss, an error is only the body's way to stop.
-func (r *recipe) withLock(wanted context.Context, name, owner string, isLong bool, body func(turn) error) error {
-	claim := r.claim
-	claim.names, claim.owner = []string{name}, owner
+func (r *recipe) withLock(wanted context.Context, claim claim, name string, body func(turn) error) error {
+	claim.names = []string{name}
 	var inSpan context.Context
 	var hold *Hold
 	if err := r.persist(wanted, func() (err error) {
-		inSpan, hold, err = r.client.acquire(wanted, claim, isLong)
+		inSpan, hold, err = r.client.acquire(wanted, claim, r.kind != "job") // A partition's hold is too long for a trace.
 		return err
 	}); err != nil {
 		return err
@@ -104,10 +103,13 @@ func (r *recipe) withLock(wanted context.Context, name, owner string, isLong boo
 func (r *recipe) persist(ctx context.Context, request func() error) error {
 	for isFirst := true; ; isFirst = false {
 		err := request()
+		if err == nil {
+			r.lastOutage.Store("")
+		}
 		if !errors.Is(err, ErrUnreachable) && !errors.Is(err, ErrUnknownOutcome) && !errors.As(err, &quotaError{}) {
 			return err
 		}
-		if isFirst {
+		if isFirst && r.lastOutage.Swap(err.Error()) != err.Error() { // Each partition notices it.
 			r.warn("Cannot use the cluster, and will keep trying", "reason", err.Error())
 		}
 		if !sleep(ctx, retryAfter) {
@@ -116,12 +118,32 @@ func (r *recipe) persist(ctx context.Context, request func() error) error {
 	}
 }
 
-// warn drops a record that repeats the last one.
 func (r *recipe) warn(message string, facts ...any) {
-	if text := fmt.Sprint(message, facts); r.lastWarning.Swap(text) != text {
-		r.client.connection.log(slog.LevelWarn, r.kind, message, append([]any{"name", r.claim.title()}, facts...)...)
-	}
+	r.client.connection.log(slog.LevelWarn, r.kind, message, append([]any{"name", r.claim.title()}, facts...)...)
 }
+
+// attempt calls the work, unless the offer or the lock is stopping. It returns the outcome, and the error of a failure.
+func (r *recipe) attempt(held offer, t turn, work func() error) (outcome string, failure error) {
+	isSkipped := held.isStopping() || t.isStopping()
+	if !isSkipped {
+		failure = guarded(work)
+	}
+	if failure != nil { // Work that has returned nil is judged only by what it was told.
+		t.update()
+	}
+	switch asked, alarm := t.told(); {
+	case alarm == ReasonUnconfirmed || alarm == ReasonRemoved:
+		return "lost", nil
+	case isSkipped || alarm != "" && alarm != ReasonReleased || failure != nil && (asked != "" || r.caller.Err() != nil):
+		return "stopped", nil
+	case failure != nil:
+		return "failed", failure
+	}
+	return "succeeded", nil
+}
+
+// summary returns the error's text for a report.
+func summary(err error) string { return fmt.Sprintf("%.500v", err) }
 
 // guarded makes a failure of a panic, which would otherwise end one instance after another as the
 // work moves on. The work has its own goroutine, so that runtime.Goexit is a failure too.

@@ -24,13 +24,13 @@ const slowWait = time.Second
 // A report has the log records and spans of one wait and its hold.
 // They contain no secret, no value and no text of the program's errors.
 type report struct {
-	ctx            context.Context
-	options        *Options
-	isTry          bool
-	facts          []slog.Attr
-	since          time.Time
-	endSpan        EndSpan
-	isLossReported bool
+	ctx             context.Context
+	options         *Options
+	isTry, isTraced bool
+	facts           []slog.Attr
+	since           time.Time
+	endSpan         EndSpan
+	isLossReported  bool
 }
 
 func startWait(ctx context.Context, options *Options, c claim) *report {
@@ -40,7 +40,7 @@ func startWait(ctx context.Context, options *Options, c claim) *report {
 	} else if c.permits > 0 {
 		kind = "semaphore"
 	}
-	r := &report{ctx: ctx, options: options, isTry: c.isTry(),
+	r := &report{ctx: ctx, options: options, isTry: c.isTry(), isTraced: options.Tracer != nil && !c.isOffer,
 		facts: []slog.Attr{slog.String("name", c.title()), slog.String("kind", kind)}}
 	r.start("lockstep.wait", true)
 	r.log(slog.LevelDebug, "wait", "Waiting for a lock")
@@ -106,7 +106,7 @@ func (r *report) log(level slog.Level, event, message string, more ...slog.Attr)
 
 func (r *report) start(name string, mayBeRoot bool) (inside context.Context) {
 	r.since, inside = time.Now(), r.ctx
-	if r.options.Tracer != nil {
+	if r.isTraced {
 		inside, r.endSpan = r.options.Tracer.Start(r.ctx, name, mayBeRoot, r.facts)
 	}
 	return inside

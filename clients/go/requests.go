@@ -117,10 +117,12 @@ func (c *connection) checkRevision(revision, least int64) error {
 
 // probe sends a linearizable request that any user may send.
 func (c *connection) probe(ctx context.Context) error {
-	_, err := c.call(ctx, plan{}, func(ctx context.Context, s *session) error {
-		return s.conn.Invoke(ctx, "/etcdserverpb.Lease/LeaseTimeToLive", &pb.LeaseRequest{}, &pb.Empty{})
-	})
+	_, err := c.call(ctx, plan{}, probeMember)
 	return err
+}
+
+func probeMember(ctx context.Context, s *session) error {
+	return s.conn.Invoke(ctx, "/etcdserverpb.Lease/LeaseTimeToLive", &pb.LeaseRequest{}, &pb.Empty{})
 }
 
 // probeWhileQuiet finds a silent member when no request would. To a waiter or a configuration, it

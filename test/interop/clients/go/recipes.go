@@ -37,7 +37,8 @@ func recipe(id, clientID, how, name string, given object) {
 		var err error
 		if how == "schedule" {
 			job := lockstep.Job{Every: ms(number("every")), Cron: text("cron"), TimeZone: text("timeZone"),
-				Missed: lockstep.Missed(text("missed")), Attempts: int(number("attempts")), Backoff: ms(number("backoff"))}
+				Missed: lockstep.Missed(text("missed")), Attempts: int(number("attempts")), Backoff: ms(number("backoff")),
+				TimeLimit: ms(number("timeLimit"))}
 			if given["backoff"] == 0.0 { // In Go, 0 stands for the default.
 				job.Backoff = 1
 			}
@@ -45,7 +46,7 @@ func recipe(id, clientID, how, name string, given object) {
 				return c.take(&turn{ctx: ctx, hold: hold, subject: run.Due.UnixMilli(), attempt: run.Attempt})
 			}, optionsOf(given)...)
 		} else {
-			group := lockstep.Group{Partitions: int(number("partitions")), Value: text("value")}
+			group := lockstep.Group{Partitions: int(number("partitions")), Value: text("value"), Instance: text("instance")}
 			err = client.Share(ctx, name, group, func(ctx context.Context, hold *lockstep.Hold, partition int) error {
 				return c.take(&turn{ctx: ctx, hold: hold, subject: int64(partition)})
 			}, optionsOf(given)...)
@@ -78,9 +79,9 @@ func (c *recipeCall) take(t *turn) error {
 	c.note("end", t)
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if t.hasEnded = true; ending != "throw" {
+	if t.hasEnded = true; ending == "return" {
 		return nil
-	} else if t.attempt == 2 { // A panic must count like an error.
+	} else if ending == "fatal" || t.attempt == 2 { // A panic must count like an error.
 		panic(errWork)
 	}
 	return errWork
