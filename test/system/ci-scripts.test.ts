@@ -64,7 +64,10 @@ describe('.ci/long', () => {
     expect(start(['.ci/long', 'soak'], { EXITS: '3', LOCKSTEP_SEED: '1' }).status).toBe(3);
     const { status, ran } = start(['.ci/long', 'soak', '--more']);
     expect(status).toBe(0);
-    expect(ran).toEqual(['install long', expect.stringMatching(/^soak --seed .*\/soak-.* --more$/)]);
+    expect(ran).toEqual([
+      'install long',
+      expect.stringMatching(/^soak --seed .*\/soak-.* --more$/),
+    ]);
     const outputs = globSync(`${cwd}/.results/*/output.txt`).map((one) =>
       readFileSync(one, 'utf8'),
     );

@@ -29,6 +29,7 @@ import {
 } from './joint-hold-site.ts';
 
 const WORLDS: readonly World[] = [
+  { what: 'no login', ways: PORTS, without: /library|ACQUIRE/ },
   { what: 'no login, and both addresses', ways: ['both'] },
   {
     what: 'a Redis password',

@@ -2,4 +2,7 @@
 import { describe } from 'vitest';
 import { isLinux, PORTS, testTurns } from './joint-hold-site.ts';
 
-describe.runIf(isLinux)('with no login', () => testTurns({ what: 'no login', ways: PORTS }));
+// joint-hold-setups.test.ts has the other holders.
+describe.runIf(isLinux)('with no login', () =>
+  testTurns({ what: 'no login', ways: PORTS, without: /SET NX|service|command|release/ }),
+);

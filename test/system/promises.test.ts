@@ -1,5 +1,3 @@
-// @module-tag quick
-
 // Each promise in docs/architecture.md has a test that runs for every change.
 import { readFileSync } from 'node:fs';
 import { expect, it } from 'vitest';
