@@ -192,6 +192,6 @@ export const PLANS: Readonly<Record<string, Plan>> = {
     workload: soak,
     faults: [['rolling restart', LEADER, 10_000, 10_000]],
     size: 60,
-    asTest: { faults: [['rolling restart', LEADER, 6000, 6000]], size: 0.5 },
+    asTest: { size: 0.5 },
   },
 };

@@ -32,7 +32,7 @@ export class GrpcConnection {
     });
   }
 
-  /** Opens a stream and returns its send function. `taken` gets each response without its prefix. */
+  /** Opens a stream and returns its send function. `taken` gets each message, unframed. */
   bidi(path: string, taken: (message: Buffer) => void): (frame: Buffer) => void {
     let rest: Buffer = Buffer.alloc(0);
     const stream = this.#open(path).on('data', (chunk: Buffer) => {
