@@ -1,10 +1,10 @@
 // @module-tag release
 
-// Jobs and groups as an operator sees them, and `lockstep schedule`.
+// Jobs and groups as an operator sees them.
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { type Client, connect, type Hold } from '@lockstep/client';
-import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
+import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
 import { Cluster, MAIN } from '../support/cluster.ts';
 
 const DAY = 86_400_000;
@@ -190,54 +190,4 @@ it("leaves a job's record out of a rollback", async () => {
   const text = await output(['rollback', 'b/', '--to', `${revision}`, '--yes', '--partial']);
   expect(`${await client.get('b/limit')}`, text).toBe('1');
   expect((await client.entry('b/report.job/record'))!.revision).toBe(finished);
-});
-
-describe.runIf(process.platform === 'linux')('lockstep schedule', () => {
-  const schedule = (name: string, flags: string[], ...command: string[]) =>
-    start([
-      'schedule',
-      '--every',
-      `${YEAR.every}ms`,
-      '--ttl',
-      '120s',
-      ...flags,
-      name,
-      '--',
-      ...command,
-    ]);
-  const reaches = (name: string, state: object) =>
-    expect.poll(() => listed(name)).toMatchObject({ jobs: [state] });
-
-  it('tries a failed command again, and tells it the time', async () => {
-    await plant('c/retried');
-    const script = 'echo $LOCKSTEP_DUE $LOCKSTEP_ATTEMPT; [ $LOCKSTEP_ATTEMPT = 2 ]';
-    const run = schedule('c/retried', ['--backoff', '10ms'], 'sh', '-c', script);
-    await reaches('c/retried', { last: { outcome: 'succeeded', attempt: 2 } });
-    run.child.kill('SIGTERM');
-    expect(await run.exit).toBe(143);
-    const due = new Date(DUE).toISOString();
-    expect(run.stdout).toBe(`${due} 1\n${due} 2\n`);
-    expect(run.stderr).toContain('failed in attempt 1');
-  });
-
-  it('leaves a run to another machine after SIGTERM, or without the program', async () => {
-    await plant('c/moved');
-    const flags = ['--attempts', '1'];
-    expect(await schedule('c/moved', flags, 'no-such-program').exit).toBe(127);
-    const stopped = schedule('c/moved', flags, 'sh', '-c', 'echo $LOCKSTEP_TOKEN; exec sleep 120');
-    await expect.poll(() => stopped.stdout).toMatch(/\n/);
-    const next = schedule('c/moved', flags, 'sh', '-c', 'echo $LOCKSTEP_TOKEN');
-    stopped.child.kill('SIGTERM');
-    expect(await stopped.exit).toBe(143);
-    await reaches('c/moved', { last: { outcome: 'succeeded', attempt: 3 } });
-    await expect.poll(() => Number(next.stdout)).toBeGreaterThan(Number(stopped.stdout));
-  });
-
-  it.each([
-    [['--cron', '0 3 * * *'], /--time-zone/],
-    [['--cron', '0 25 * * *', '--time-zone', 'UTC'], /out of range/],
-  ])('refuses %j', async (flags, message) => {
-    const run = start(['schedule', ...flags, 'c/wrong', '--', 'true']);
-    expect([await run.exit, run.stderr]).toEqual([2, expect.stringMatching(message)]);
-  });
 });

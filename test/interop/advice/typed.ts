@@ -86,5 +86,6 @@ export const NOT_RUN: Readonly<Record<string, string>> = {
   'etcdctl make-mirror': 'The message names it without arguments, and it never ends.',
   'etcdctl downgrade enable': 'No advice: it says where the value of an option comes from.',
   'lockstep schedule': "No advice: it begins that command's own messages.",
+  'lockstep crontab': 'The same.',
   'consul lock -n': 'No advice: it names a client that a bridge refuses.',
 };

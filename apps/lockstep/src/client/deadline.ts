@@ -1,7 +1,6 @@
 import { setLongTimer } from '@lockstep/replica/node/ports';
 
-/** The system's monotonic clock, which all processes of a machine share. */
-export const monotonicMs = (): number => Number(process.hrtime.bigint() / 1000n) / 1000;
+export { monotonicMs } from './monotonic.ts';
 
 /**
  * Runs `ask` with a signal that aborts with a TimeoutError after `ms`. Unlike

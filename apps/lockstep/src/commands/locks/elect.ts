@@ -41,7 +41,7 @@ export async function runElected(
   const interruption = new AbortController();
   const { signal } = interruption;
   let term: HeldJob | undefined;
-  catchSignals((caught) => (term ? term.job.forward(caught) : interruption.abort(caught)));
+  catchSignals(say, (caught) => (term ? term.job.forward(caught) : interruption.abort(caught)));
   let wasFull = false;
   try {
     while (!signal.aborted) {
@@ -56,7 +56,7 @@ export async function runElected(
       if (!leadership) continue;
       wasFull = false;
       say(`leading '${name}' with token ${leadership.token}`);
-      term = new HeldJob(leadership, command, claim);
+      term = new HeldJob(leadership, { command }, claim);
       const code = await term.run();
       const isLast = flags.once || term.job.wasAskedToStop;
       term = undefined;

@@ -51,11 +51,13 @@ async function holdAndRun(
   const { signal } = interruption;
   let running: HeldJob | undefined;
   let hold: OwnedHold | undefined;
-  catchSignals((caught) => (running ? running.job.forward(caught) : interruption.abort(caught)));
+  catchSignals(say, (caught) =>
+    running ? running.job.forward(caught) : interruption.abort(caught),
+  );
   try {
     hold = await locker.take(signal);
     if (command.length === 0) return await keep(name, hold, signal);
-    running = new HeldJob(hold, command, claim);
+    running = new HeldJob(hold, { command }, claim);
     return (await running.run()) ?? EXIT_CODES.lost.code;
   } catch (error) {
     if (signal.aborted) return exitCodeFor(signal.reason);

@@ -1,5 +1,5 @@
 import { monotonicMs } from '../../../client/deadline.ts';
-import { GRACE_AFTER_LOSS_MS_MAX, Job } from '../job/job.ts';
+import { GRACE_AFTER_LOSS_MS_MAX, Job, type Launch } from '../job/job.ts';
 import { type Claim, graceOf, type Loss } from './held.ts';
 import type { OwnedHold } from './locker.ts';
 
@@ -13,11 +13,11 @@ export class HeldJob {
   /** When the watchdog kills the command, unless it gets a later time first. */
   #killAtMs: number;
 
-  constructor(hold: OwnedHold, command: readonly string[], claim: JobClaim) {
+  constructor(hold: OwnedHold, launch: Launch, claim: JobClaim) {
     this.#hold = hold;
     this.#claim = claim;
     this.#killAtMs = hold.killAtMs();
-    this.job = new Job(command, claim.name, hold.owner, hold.token, this.#killAtMs, claim.say);
+    this.job = new Job(launch, claim.name, hold.owner, hold.token, this.#killAtMs, claim.say);
   }
 
   /** Returns the command's exit code, or undefined if it was stopped because the hold ended. */

@@ -1,40 +1,55 @@
-// A process that `lockstep lock` starts beside its command. It stops the command in time when
-// `lockstep lock` itself cannot, because it was killed or suspended.
+// A process that `lockstep` starts beside the commands that hold a lock. It stops them in time when
+// `lockstep` itself cannot, because it was killed or suspended.
 //
-// Its arguments are the markers of `ProcessTree`. Each line on stdin is `PID KILL_AT_MS`, where
-// the time is of `monotonicMs`, and the pid is NO_PID until the command has started. The end of
-// stdin means that `lockstep lock` has died.
+// Each line on stdin is an `Instruction` in JSON. The end of stdin means that `lockstep` has died.
 import { createInterface } from 'node:readline';
-import { setLongTimer } from '@lockstep/replica/node/ports';
-import { monotonicMs } from '../../../client/deadline.ts';
+import { monotonicMs } from '../../../client/monotonic.ts';
 import { NO_PID, ProcessTree } from './process-tree.ts';
 
+interface Instruction {
+  /** Those of `ProcessTree`. They also identify the command. */
+  readonly markers: string[];
+  /** NO_PID until the command has started. */
+  readonly pid?: number;
+  /** A time of `monotonicMs`. Without it, the command is no longer watched. */
+  readonly killAtMs?: number;
+}
+
+interface Watched {
+  readonly pid: number;
+  readonly tree: ProcessTree;
+  readonly killAtMs: number;
+  readonly timer: NodeJS.Timeout;
+}
+
 const GRACE_MS_MAX = 10_000;
+const TIMER_MS_MAX = 2 ** 31 - 1;
 
-const markers = process.argv.slice(2);
-let root = NO_PID;
-let tree = new ProcessTree(root, markers);
-let killAtMs = 0;
-let cancel = (): void => undefined;
+const commands = new Map<string, Watched>();
 
-async function stop(atMs: number): Promise<void> {
-  await tree.stop(atMs);
-  process.exit(0);
+function follow({ markers, pid = NO_PID, killAtMs }: Instruction): void {
+  const id = markers.join();
+  const before = commands.get(id);
+  clearTimeout(before?.timer);
+  commands.delete(id);
+  if (killAtMs === undefined) return;
+  const tree = before?.pid === pid ? before.tree : new ProcessTree(pid, markers);
+  // Timers fire before input is read, so first let a renewal in the pipe be processed.
+  const expire = (): unknown =>
+    setImmediate(() => commands.get(id)?.timer === timer && tree.stop(0));
+  const timer = setTimeout(expire, Math.min(Math.max(1, killAtMs - monotonicMs()), TIMER_MS_MAX));
+  commands.set(id, { pid, tree, killAtMs, timer });
 }
 
 // A supervisor may signal every process of a service. The watchdog must survive that.
 for (const signal of ['SIGHUP', 'SIGINT', 'SIGTERM']) process.on(signal, () => undefined);
 
 createInterface({ input: process.stdin })
-  .on('line', (line) => {
-    const [pid = NO_PID, atMs = 0] = line.split(' ').map(Number);
-    if (pid !== root) tree = new ProcessTree(pid, markers);
-    root = pid;
-    killAtMs = atMs;
-    cancel();
-    // Timers fire before input is read, so first let a renewal in the pipe be processed.
-    cancel = setLongTimer(atMs - monotonicMs(), () =>
-      setImmediate(() => killAtMs === atMs && stop(0)),
-    );
-  })
-  .on('close', () => stop(Math.min(killAtMs, monotonicMs() + GRACE_MS_MAX)));
+  // A writer that is killed may leave half a line.
+  .on('line', (line) => line.endsWith('}') && follow(JSON.parse(line)))
+  .on('close', async () => {
+    const latestMs = monotonicMs() + GRACE_MS_MAX;
+    const all = [...commands.values()];
+    await Promise.all(all.map(({ tree, killAtMs }) => tree.stop(Math.min(killAtMs, latestMs))));
+    process.exit(0);
+  });

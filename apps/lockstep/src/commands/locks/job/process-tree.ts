@@ -1,7 +1,7 @@
 import { execFileSync } from 'node:child_process';
 import { closeSync, openSync, readdirSync, readFileSync } from 'node:fs';
-import { setTimeout as sleep } from 'node:timers/promises';
-import { monotonicMs } from '../../../client/deadline.ts';
+import { setImmediate, setTimeout as sleep } from 'node:timers/promises';
+import { monotonicMs } from '../../../client/monotonic.ts';
 
 interface ProcessRow {
   readonly pid: number;
@@ -9,6 +9,25 @@ interface ProcessRow {
   readonly group: number;
   /** The start time distinguishes this process from a later one with the same pid. */
   readonly started: string;
+}
+
+/** The processes at one moment, and the environments that have been read so far. */
+interface Listing {
+  readonly rows: readonly ProcessRow[] | undefined;
+  readonly environments: Map<number, string>;
+}
+
+const listNow = (): Listing => ({ rows: listProcesses(), environments: new Map() });
+
+let coming: Promise<Listing> | undefined;
+
+/** A listing made after this call. A hundred trees that stop at once must not make a hundred. */
+function listSoon(): Promise<Listing> {
+  coming ??= setImmediate().then(() => {
+    coming = undefined;
+    return listNow();
+  });
+  return coming;
 }
 
 /** A tree with this root finds its processes by the markers alone. */
@@ -39,8 +58,7 @@ export class ProcessTree {
   }
 
   /** The pids of the tree that run now. */
-  list(): number[] {
-    const rows = listProcesses();
+  list({ rows, environments }: Listing = listNow()): number[] {
     if (rows === undefined) return this.#listBlindly();
     const found = new Map<number, string>();
     const unmarked = new Set<string>();
@@ -52,7 +70,7 @@ export class ProcessTree {
       const isOurs =
         this.#known.get(pid) === started ||
         (this.#groupIsOurs && group === this.#root) ||
-        (!this.#unmarked.has(id) && hasMarker(pid, this.#markers));
+        (!this.#unmarked.has(id) && hasMarker(pid, this.#markers, environments));
       if (isOurs) found.set(pid, started);
       else unmarked.add(id);
     }
@@ -74,19 +92,19 @@ export class ProcessTree {
 
   /** SIGTERM now, and SIGKILL to what still runs at `killAtMs`. Resolves when all are gone. */
   async stop(killAtMs: number): Promise<void> {
-    let pids = this.list();
+    let pids = this.list(await listSoon());
     if (monotonicMs() < killAtMs) signalAll(pids, 'SIGTERM');
     while (pids.length > 0 && monotonicMs() < killAtMs) {
       await sleep(Math.min(POLL_MS, killAtMs - monotonicMs()));
-      if (monotonicMs() < killAtMs) pids = this.list();
+      if (monotonicMs() < killAtMs) pids = this.list(await listSoon());
     }
     const giveUpAtMs = monotonicMs() + KILL_WAIT_MS_MAX;
     while (pids.length > 0 && monotonicMs() < giveUpAtMs) {
       // Frozen processes cannot fork children that the second listing would miss.
       signalAll(pids, 'SIGSTOP');
-      signalAll(this.list(), 'SIGKILL');
+      signalAll(this.list(await listSoon()), 'SIGKILL');
       await sleep(1);
-      pids = this.list();
+      pids = this.list(await listSoon());
     }
   }
 }
@@ -127,11 +145,22 @@ function signalAll(pids: readonly number[], signal: NodeJS.Signals): void {
 function listProcesses(): ProcessRow[] | undefined {
   try {
     if (process.platform !== 'linux') return psRows();
-    return readdirSync('/proc')
-      .filter((name) => /^\d+$/.test(name))
-      .flatMap(procRow);
+    return procPids().flatMap(procRow);
   } catch {
     return undefined;
+  }
+}
+
+const procPids = (): string[] => readdirSync('/proc').filter((name) => /^\d+$/.test(name));
+
+/** The children of this process that have ended, and that nobody has waited for. Linux only. */
+export function zombieChildren(): number[] {
+  const isZombie = ([state, parent]: string[]): boolean =>
+    state === 'Z' && Number(parent) === process.pid;
+  try {
+    return procPids().flatMap((pid) => (isZombie(statOf(pid)) ? Number(pid) : []));
+  } catch {
+    return [];
   }
 }
 
@@ -161,8 +190,8 @@ function procRow(pid: string): ProcessRow[] {
   return [{ pid: Number(pid), parent: Number(parent), group: Number(group), started }];
 }
 
-function hasMarker(pid: number, markers: readonly string[]): boolean {
-  const environment = readProc(`/proc/${pid}/environ`);
+function hasMarker(pid: number, markers: readonly string[], known: Map<number, string>): boolean {
+  const environment = known.getOrInsertComputed(pid, () => readProc(`/proc/${pid}/environ`));
   return markers.some((marker) => environment.includes(marker));
 }
 
