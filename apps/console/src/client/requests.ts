@@ -46,10 +46,20 @@ async function request<T>(path: string, init: RequestInit): Promise<T> {
   if (response.status === 431)
     throw new RequestError(431, { error: 'the name is too long for a URL' });
   const unexpected = { error: `unexpected answer with status ${response.status}`, ...outcome };
-  throw new RequestError(response.status, typeof body?.error === 'string' ? body : unexpected);
+  const failure: ApiFailure = typeof body?.error === 'string' ? body : unexpected;
+  // A proxy that got no answer from the member cannot know the outcome.
+  const isFromProxy = response.status === 502 || response.status === 504;
+  throw new RequestError(response.status, isFromProxy ? { ...outcome, ...failure } : failure);
 }
 
 export const get = <T>(path: string): Promise<T> => request(path, { cache: 'no-store' });
+
+/** Undefined if there is no such thing. */
+export const find = <T>(path: string): Promise<T | undefined> =>
+  get<T>(path).catch((error: RequestError) => {
+    if (error.status !== 404) throw error;
+    return undefined;
+  });
 
 export const post = <T>(path: string, body: object): Promise<T> =>
   request(path, {

@@ -1,29 +1,29 @@
-import type { VNode } from 'preact';
+import type { ComponentChildren, VNode } from 'preact';
 import { useEffect } from 'preact/hooks';
 import { RETRY_MS } from '../client/requests.ts';
 import { access, accessError, isLoginOpen, refreshAccess } from '../state/access.ts';
-import { live } from '../state/live.ts';
+import { live, useCluster } from '../state/live.ts';
 import { useRoute } from '../state/route.ts';
 import { useStore } from '../state/store.ts';
 import { toast } from '../state/toast.ts';
-import { ClippedText } from '../widgets/clipped-text.tsx';
 import { Dialog } from '../widgets/dialog.tsx';
 import { Icon } from '../widgets/icon.tsx';
 import { Failure, Loading } from '../widgets/placeholder.tsx';
+import { Text } from '../widgets/text.tsx';
 import { Banner } from './banner.tsx';
 import { LoginForm, LoginPage } from './login.tsx';
-import { PAGES } from './pages.ts';
+import { PAGES, type Page } from './pages.ts';
 import { Shortcuts } from './shortcuts.tsx';
 import { TopBar } from './top-bar.tsx';
 
 function Toast(): VNode {
-  const text = useStore(toast).value;
+  const shown = useStore(toast).value;
   return (
     <div class="toast-area" role="status">
-      {text !== undefined && (
+      {shown !== undefined && (
         <p class="toast">
-          <Icon name="check" />
-          <ClippedText value={text} />
+          <Icon name={shown.icon} />
+          <Text value={shown.text} verbatim />
         </p>
       )}
     </div>
@@ -40,6 +40,18 @@ function Starting(): VNode {
   return (
     <div class="page">{error ? <Failure error={error} /> : <Loading what="the console" />}</div>
   );
+}
+
+interface MainProps {
+  readonly page: Page | undefined;
+  readonly children: ComponentChildren;
+}
+
+/** Marks a page whose figures may no longer be true. */
+function Main({ page, children }: MainProps): VNode {
+  const isDisconnected = useStore(live.connection).value === 'disconnected';
+  const lacksQuorum = useCluster()?.quorum === false && !page?.needsNoQuorum;
+  return <main class={page && (isDisconnected || lacksQuorum) ? 'stale' : ''}>{children}</main>;
 }
 
 export function App(): VNode {
@@ -61,11 +73,11 @@ export function App(): VNode {
     <>
       <TopBar current={mayRead ? page : undefined} />
       {mayRead && <Banner showsAlarms={page.id !== 'cluster'} />}
-      <main>
+      <Main page={mayRead ? page : undefined}>
         {view === undefined && <Starting />}
         {view?.mayRead === false && <LoginPage canLogIn={view.canLogIn} />}
         {mayRead && <page.Content />}
-      </main>
+      </Main>
       {useStore(isLoginOpen).value && (
         <Dialog title="Log in" onClose={closeLogin}>
           <LoginForm onClose={closeLogin} />

@@ -3,7 +3,8 @@ import type { ComponentChildren, VNode } from 'preact';
 import { live, useCluster } from '../state/live.ts';
 import { linkTo, useRoute } from '../state/route.ts';
 import { useStore } from '../state/store.ts';
-import { formatTime, sentence } from '../text/format.ts';
+import { sentence } from '../text/format.ts';
+import { formatTime } from '../text/time.ts';
 import { Icon } from '../widgets/icon.tsx';
 import { Message, Text } from '../widgets/text.tsx';
 

@@ -37,7 +37,7 @@ export function LoginForm({ onClose }: { readonly onClose?: () => void }): VNode
       <footer>
         {onClose && (
           <button type="button" class="button" onClick={onClose}>
-            Cancel
+            {isBusy ? 'Close' : 'Cancel'}
           </button>
         )}
         <button type="submit" class="button primary" disabled={isBusy}>

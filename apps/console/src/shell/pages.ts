@@ -15,14 +15,16 @@ export interface Page {
   readonly title: string;
   readonly icon: IconName;
   readonly Content: FunctionComponent;
+  /** It shows what the member itself sees, which stays true without a quorum. */
+  readonly needsNoQuorum?: true;
 }
 
 export const PAGES: readonly Page[] = [
   { id: 'locks', title: 'Locks', icon: 'lock', Content: LocksPage },
-  { id: 'cluster', title: 'Cluster', icon: 'cluster', Content: ClusterPage },
+  { id: 'cluster', title: 'Cluster', icon: 'cluster', Content: ClusterPage, needsNoQuorum: true },
   { id: 'keys', title: 'Keys', icon: 'keys', Content: KeysPage },
   { id: 'sessions', title: 'Sessions', icon: 'clock', Content: SessionsPage },
-  { id: 'events', title: 'Events', icon: 'pulse', Content: EventsPage },
+  { id: 'events', title: 'Events', icon: 'pulse', Content: EventsPage, needsNoQuorum: true },
   { id: 'clients', title: 'Clients', icon: 'client', Content: ClientsPage },
   { id: 'tenants', title: 'Tenants', icon: 'tenant', Content: TenantsPage },
   { id: 'jobs', title: 'Jobs', icon: 'play', Content: WorkPage },

@@ -50,7 +50,7 @@ function Account(): VNode | null {
   const view = useStore(access).value;
   if (!view?.mayRead || !(view.canLogIn || view.loggedIn)) return null;
   const leave = (): Promise<void> =>
-    logOut().catch((error: Error) => showToast(`Still logged in: ${error.message}.`));
+    logOut().catch((error: Error) => showToast(`Still logged in: ${error.message}.`, 'warning'));
   return (
     <button
       type="button"

@@ -1,13 +1,18 @@
 import { Cell } from './store.ts';
 
-const SHOWN_MS = 6000;
+const SHOWN_MS = { check: 6000, warning: 20_000 } as const;
 
-/** The confirmation of the user's last action. */
-export const toast = new Cell<string | undefined>(undefined);
+interface Toast {
+  readonly text: string;
+  readonly icon: keyof typeof SHOWN_MS;
+}
+
+/** The outcome of the user's last action. */
+export const toast = new Cell<Toast | undefined>(undefined);
 let timer: number | undefined;
 
-export function showToast(text: string): void {
+export function showToast(text: string, icon: Toast['icon'] = 'check'): void {
   clearTimeout(timer);
-  toast.set(text);
-  timer = setTimeout(() => toast.set(undefined), SHOWN_MS);
+  toast.set({ text, icon });
+  timer = setTimeout(() => toast.set(undefined), SHOWN_MS[icon]);
 }

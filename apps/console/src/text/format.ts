@@ -1,7 +1,5 @@
 const COUNT = new Intl.NumberFormat('en');
 const MEASURE = new Intl.NumberFormat('en', { maximumSignificantDigits: 3 });
-const TIME = new Intl.DateTimeFormat('en-GB', { timeStyle: 'medium' });
-const DAY = new Intl.DateTimeFormat('en-GB', { day: 'numeric', month: 'short' });
 
 export const formatCount = (count: number): string => COUNT.format(count);
 
@@ -9,11 +7,6 @@ export const formatMeasure = (value: number): string => MEASURE.format(value);
 
 export const plural = (count: number, noun: string): string =>
   `${formatCount(count)} ${noun}${count === 1 ? '' : 's'}`;
-
-/** The time of day in the browser's time zone. */
-export const formatTime = (at: number): string => TIME.format(at);
-
-export const formatDayAndTime = (at: number): string => `${DAY.format(at)} ${TIME.format(at)}`;
 
 /** The two largest units, rounded down. */
 export function formatDuration(ms: number): string {

@@ -1,6 +1,7 @@
 import type { Hold, LockEvent } from '@lockstep/admin/api';
 import { addressOf } from './client.ts';
-import { formatDuration, formatTime } from './format.ts';
+import { formatDuration } from './format.ts';
+import { formatTime } from './time.ts';
 
 /** Stands for a digest, which differs between members and tells a reader nothing. */
 export const VALUE_NOT_KEPT = 'value not kept';

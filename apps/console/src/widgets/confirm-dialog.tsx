@@ -1,77 +1,110 @@
 import type { ComponentChildren, VNode } from 'preact';
-import { useState } from 'preact/hooks';
-import type { RequestError } from '../client/requests.ts';
-import { access, refreshAccess } from '../state/access.ts';
+import { useLayoutEffect, useState } from 'preact/hooks';
+import { access } from '../state/access.ts';
+import { Change, type ChangeSteps } from '../state/change.ts';
+import { useStore } from '../state/store.ts';
+import { showToast } from '../state/toast.ts';
 import { Dialog } from './dialog.tsx';
+import { Notice } from './notice.tsx';
 import { Failure } from './placeholder.tsx';
 import { Text } from './text.tsx';
 
 const REASON_LENGTH_MAX = 200;
 
-interface Props {
+interface Props extends ChangeSteps {
   readonly title: string;
   /** The text of the button that makes the change. */
   readonly action: string;
+  /** It ends and overwrites nothing. */
+  readonly isGentle?: boolean | undefined;
   /** The user has something else to decide first. */
-  readonly isBlocked?: boolean;
-  readonly onConfirm: (reason: string) => Promise<void>;
+  readonly isBlocked?: boolean | undefined;
   readonly onClose: () => void;
   readonly children: ComponentChildren;
 }
 
-/** Asks for the reason of a change, makes the change, and stays open if that fails. */
+/** What is known of a change that is neither plainly made nor plainly refused. */
+function Progress({ change }: { readonly change: Change }): VNode | null {
+  const { result, isBusy, isCancelled, isInDoubt } = change;
+  if (result !== undefined) {
+    const title = isInDoubt ? 'An answer was lost.' : 'It was too late to cancel.';
+    return (
+      <Notice key="made" tone={isInDoubt ? 'good' : 'warning'} icon="check" title={title} isAlert>
+        <Text value={result} verbatim />
+      </Notice>
+    );
+  }
+  if (isBusy) {
+    return isCancelled ? (
+      <Notice key="sent" tone="warning" icon="clock" title="The request is already sent." isAlert>
+        It cannot be taken back. Waiting for the answer…
+      </Notice>
+    ) : null;
+  }
+  return isInDoubt ? (
+    <Notice key="doubt" tone="warning" title="Your change may have been made." isAlert>
+      A request got no clear answer, and closing this dialog does not take it back.
+    </Notice>
+  ) : null;
+}
+
+/** Asks for the reason of a change, and makes it. It closes by itself only on a plain success. */
 export function ConfirmDialog(props: Props): VNode {
-  const { title, action, isBlocked, onConfirm, onClose, children } = props;
+  const { title, action, isGentle, isBlocked, onClose, children } = props;
   const [reason, setReason] = useState('');
-  const [isBusy, setBusy] = useState(false);
-  const [error, setError] = useState<RequestError>();
-  const isReady = reason.trim() !== '' && !isBusy && !isBlocked;
-  const submit = async (event: Event): Promise<void> => {
+  const change = useStore(useState(() => new Change())[0]);
+  const { result, error, isBusy, isCancelled, isInDoubt } = change;
+  const isPlainSuccess = result !== undefined && !isCancelled && !isInDoubt;
+  useLayoutEffect(() => () => change.leave(), []);
+  useLayoutEffect(() => {
+    if (!isPlainSuccess) return;
+    showToast(result);
+    onClose();
+  }, [isPlainSuccess]);
+
+  const isOpen = result === undefined || isPlainSuccess;
+  const isReady = reason.trim() !== '' && !isBusy && !isBlocked && result === undefined;
+  const submit = (event: Event): void => {
     event.preventDefault();
-    if (!isReady) return;
-    setBusy(true);
-    setError(undefined);
-    try {
-      await onConfirm(reason.trim());
-      onClose();
-    } catch (thrown) {
-      setError(thrown as RequestError);
-      setBusy(false);
-      void refreshAccess();
-    }
+    if (isReady) void change.send(props, reason.trim());
   };
+  const cancel = (): void => (isBusy && !isCancelled ? change.cancel() : onClose());
+  const mayHaveHappened = isBusy ? isCancelled : isInDoubt || !isOpen;
   return (
-    <Dialog title={title} onClose={onClose}>
+    <Dialog title={title} onCancel={cancel} onClose={onClose}>
       <form onSubmit={submit}>
-        {children}
-        <label class="field">
-          Reason
-          <input
-            autofocus
-            required
-            autocomplete="off"
-            maxLength={REASON_LENGTH_MAX}
-            value={reason}
-            onInput={(event) => setReason(event.currentTarget.value)}
-          />
-          <small>
-            Goes to the audit log, from <Text value={access.value?.caller ?? ''} />.
-          </small>
-        </label>
-        {error && <Failure error={error} />}
-        {error?.outcomeUnknown && (
-          <p>
-            The change may have been applied, or may still be. Repeat it only if it is safe to run
-            twice.
-          </p>
+        {isOpen && children}
+        {isOpen && (
+          <label class="field">
+            Reason
+            <input
+              autofocus
+              required
+              autocomplete="off"
+              maxLength={REASON_LENGTH_MAX}
+              value={reason}
+              onInput={(event) => setReason(event.currentTarget.value)}
+            />
+            <small>
+              Goes to the audit log, from <Text value={access.value?.caller ?? ''} />.
+            </small>
+          </label>
         )}
+        {isOpen && error && <Failure error={error} />}
+        {!isPlainSuccess && <Progress change={change} />}
         <footer>
-          <button type="button" class="button" onClick={onClose}>
-            Cancel
+          <button type="button" class="button" onClick={cancel}>
+            {mayHaveHappened ? 'Close' : 'Cancel'}
           </button>
-          <button type="submit" class="button danger" aria-disabled={!isReady}>
-            {isBusy ? 'Working…' : action}
-          </button>
+          {isOpen && (
+            <button
+              type="submit"
+              class={isGentle ? 'button primary' : 'button danger'}
+              aria-disabled={!isReady}
+            >
+              {isBusy ? 'Working…' : action}
+            </button>
+          )}
         </footer>
       </form>
     </Dialog>

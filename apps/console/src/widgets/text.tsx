@@ -1,5 +1,6 @@
 import type { ComponentChildren, VNode } from 'preact';
 import { splitName, splitValue, type TextPart } from '../text/invisible.ts';
+import { withLocalTimes } from '../text/time.ts';
 
 /** Words between backticks, which is how the server marks a command. */
 const CODE = /(?<=^|[ (])`([^`]+)`(?=$|[ .,;:)])/;
@@ -26,7 +27,7 @@ export const Text = ({ value, verbatim }: Props): VNode => (
   <bdi dir="ltr">{render(verbatim ? splitValue(value) : splitName(value))}</bdi>
 );
 
-/** Sentences from the server. Commands in them are set as code. */
+/** Sentences from the server. Commands in them are set as code, and other times as everywhere. */
 export const Message = ({ text }: { readonly text: string }): VNode => (
   <bdi dir="ltr">
     {text
@@ -35,7 +36,7 @@ export const Message = ({ text }: { readonly text: string }): VNode => (
         index % 2 === 1 ? (
           <code key={index}>{render(splitValue(piece))}</code>
         ) : (
-          render(splitValue(piece))
+          render(splitValue(withLocalTimes(piece)))
         ),
       )}
   </bdi>

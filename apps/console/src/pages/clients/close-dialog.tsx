@@ -1,7 +1,6 @@
 import type { CloseClientsReply, CloseClientsRequest } from '@lockstep/admin/api';
 import type { VNode } from 'preact';
 import { post } from '../../client/requests.ts';
-import { showToast } from '../../state/toast.ts';
 import { plural } from '../../text/format.ts';
 import { ConfirmDialog } from '../../widgets/confirm-dialog.tsx';
 import { Icon } from '../../widgets/icon.tsx';
@@ -16,14 +15,14 @@ export interface Closing {
 
 export function CloseDialog(props: Closing & { readonly onClose: () => void }): VNode {
   const { client, what, onClose } = props;
-  const close = async (reason: string): Promise<void> => {
+  const close = async (reason: string): Promise<string> => {
     const request: CloseClientsRequest = { client, reason };
     const { closed, missing } = await post<CloseClientsReply>('clients/close', request);
     const doubts = missing.map(({ member, reason }) => ` ${member} ${reason}.`);
-    showToast(`Closed ${plural(closed, 'connection')}.${doubts.join('')}`);
+    return `Closed ${plural(closed, 'connection')}.${doubts.join('')}`;
   };
   return (
-    <ConfirmDialog title="Disconnect?" action="Disconnect" onConfirm={close} onClose={onClose}>
+    <ConfirmDialog title="Disconnect?" action="Disconnect" make={close} onClose={onClose}>
       <p>
         This closes <Text value={what} />.
       </p>

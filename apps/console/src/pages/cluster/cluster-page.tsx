@@ -1,5 +1,7 @@
 import type { VNode } from 'preact';
-import { useCluster } from '../../state/live.ts';
+import { live, useCluster } from '../../state/live.ts';
+import { useStore } from '../../state/store.ts';
+import type { Tone } from '../../widgets/badge.tsx';
 import { Loading } from '../../widgets/placeholder.tsx';
 import { Text } from '../../widgets/text.tsx';
 import { Alarms } from './alarms.tsx';
@@ -9,9 +11,19 @@ import { TrafficPlots } from './traffic-plots.tsx';
 
 export function ClusterPage(): VNode {
   const cluster = useCluster();
+  const isOld = useStore(live.connection).value === 'disconnected';
   if (cluster === undefined) return <Loading what="the cluster" />;
-  const { members, quorum } = cluster;
+  const { members, quorum, leader } = cluster;
   const reachable = members.filter((member) => member.reachable).length;
+  const tile = (title: string, tone: Tone | undefined, value: string, note?: string): VNode => (
+    <div class="card">
+      <dt>{title}</dt>
+      <dd class={isOld ? 'neutral' : tone}>
+        {isOld ? 'unknown' : <Text value={value} />}
+        {(isOld || note) && <small>{isOld ? <Text value={`was ${value}`} /> : note}</small>}
+      </dd>
+    </div>
+  );
   return (
     <div class="page scrolling">
       <header class="page-header">
@@ -24,30 +36,22 @@ export function ClusterPage(): VNode {
         </p>
       </header>
       <dl class="tiles">
-        <div class="card">
-          <dt>Leader</dt>
-          <dd class={cluster.leader === undefined ? 'error' : undefined}>
-            <Text value={cluster.leader ?? 'none'} />
-            <small>term {cluster.term}</small>
-          </dd>
-        </div>
-        <div class="card">
-          <dt>Quorum</dt>
-          <dd class={quorum ? 'good' : 'error'}>{quorum ? 'Yes' : 'Lost'}</dd>
-        </div>
-        <div class="card">
-          <dt>Reachable members</dt>
-          <dd class={reachable < members.length ? 'warning' : undefined}>
-            {reachable} of {members.length}
-          </dd>
-        </div>
-        <div class="card">
-          <dt>Revision</dt>
-          <dd>{cluster.revision}</dd>
-        </div>
+        {tile(
+          'Leader',
+          leader === undefined ? 'error' : undefined,
+          leader ?? 'none',
+          `term ${cluster.term}`,
+        )}
+        {tile('Quorum', quorum ? 'good' : 'error', quorum ? 'Yes' : 'Lost')}
+        {tile(
+          'Reachable members',
+          reachable < members.length ? 'warning' : undefined,
+          `${reachable} of ${members.length}`,
+        )}
+        {tile('Revision', undefined, String(cluster.revision))}
       </dl>
       <Alarms alarms={cluster.alarms} />
-      <Members cluster={cluster} />
+      <Members cluster={cluster} isOld={isOld} />
       <TrafficPlots />
     </div>
   );

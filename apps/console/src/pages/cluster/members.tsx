@@ -8,6 +8,12 @@ import { Text } from '../../widgets/text.tsx';
 const LAG_DIGITS = 5;
 const LAG_WARNING = 1000;
 
+interface Props {
+  readonly cluster: ClusterView;
+  /** The member that reported it no longer answers. */
+  readonly isOld: boolean;
+}
+
 function Lag({ lag }: { readonly lag: number | undefined }): VNode {
   if (lag === undefined) return <span class="muted">unknown</span>;
   const share = Math.min(1, Math.log10(lag + 1) / LAG_DIGITS);
@@ -21,23 +27,26 @@ function Lag({ lag }: { readonly lag: number | undefined }): VNode {
   );
 }
 
-function Role({ member: { role, reachable } }: { readonly member: MemberView }): VNode {
+function Role({ role, reachable, isOld }: MemberView & Pick<Props, 'isOld'>): VNode {
+  if (isOld) return <Badge tone="neutral">was {reachable ? role : 'unreachable'}</Badge>;
   if (!reachable) return <Badge tone="error">unreachable</Badge>;
   if (role === 'leader') return <Badge tone="accent">{role}</Badge>;
   return <Badge tone={role === 'candidate' ? 'warning' : 'neutral'}>{role}</Badge>;
 }
 
-export const Members = ({ cluster }: { readonly cluster: ClusterView }): VNode => (
+export const Members = ({ cluster, isOld }: Props): VNode => (
   <ul class="members" aria-label="Members">
     {cluster.members.map((member) => (
       <li key={member.id} class="card">
         <header>
-          <span class={member.reachable ? 'dot good' : 'dot error'} />
+          {!isOld && <span class={member.reachable ? 'dot good' : 'dot error'} />}
           <h2>
             <Text value={member.name} />
           </h2>
-          {member.name === cluster.self && <span class="muted small">this member</span>}
-          <Role member={member} />
+          {member.name === cluster.self && (
+            <span class="muted small">{isOld ? 'does not answer' : 'this member'}</span>
+          )}
+          <Role {...member} isOld={isOld} />
         </header>
         <dl class="pairs">
           <dt>Lag</dt>

@@ -6,7 +6,8 @@ import { live, type TrafficSample, useCluster } from '../../state/live.ts';
 import { colorVariableOf, useProtocols } from '../../state/protocols.ts';
 import { useStore } from '../../state/store.ts';
 import { theme } from '../../state/theme.ts';
-import { formatMeasure, formatTime } from '../../text/format.ts';
+import { formatMeasure } from '../../text/format.ts';
+import { formatTime } from '../../text/time.ts';
 import { ProtocolTag } from '../../widgets/protocol-tag.tsx';
 
 const HEIGHT = 190;
@@ -36,7 +37,7 @@ function optionsOf(names: readonly string[], onCursor: (index?: number) => void)
     width: 0,
     height: HEIGHT,
     ms: 1,
-    padding: [8, 24, 0, 0],
+    padding: [8, 60, 0, 12],
     legend: { show: false },
     cursor: { y: false, drag: { x: false, y: false } },
     hooks: { setCursor: [({ cursor }) => onCursor(cursor.idx ?? undefined)] },
@@ -48,9 +49,9 @@ function optionsOf(names: readonly string[], onCursor: (index?: number) => void)
       {
         ...axis,
         size: 26,
-        space: 90,
+        space: 150,
         grid: { show: false },
-        values: (_, at) => at.map(formatTime),
+        values: (_, at) => at.map((one) => formatTime(one)),
       },
       { ...axis, size: 48, values: (_, values) => values.map(formatMeasure) },
     ],

@@ -1,7 +1,6 @@
 import type { KeyRecord } from '@lockstep/admin/api';
 import type { VNode } from 'preact';
 import { useMemo, useState } from 'preact/hooks';
-import { showToast } from '../../state/toast.ts';
 import { ConfirmDialog } from '../../widgets/confirm-dialog.tsx';
 import { Text } from '../../widgets/text.tsx';
 import { DiffView } from './diff-view.tsx';
@@ -27,16 +26,22 @@ export function editRefusal({ value, leaseMsLeft, facts }: KeyRecord): string | 
 interface ConflictProps {
   /** Undefined: the key was deleted. */
   readonly theirs: KeyRecord | undefined;
+  readonly isOwn: boolean;
+  readonly isInDoubt: boolean;
   /** Called with the text to go on with, if that is not the user's own. */
   readonly onChoose: (text?: string) => void;
 }
 
-function Conflict({ theirs, onChoose }: ConflictProps): VNode {
+function Conflict({ theirs, isOwn, isInDoubt, onChoose }: ConflictProps): VNode {
   const refusal = theirs && editRefusal(theirs);
+  const author = isOwn ? 'Your earlier request' : 'Someone else';
   return (
     <fieldset class="conflict" aria-label="Their value">
       <p>
-        <strong>Someone else has {theirs ? 'saved this value' : 'deleted the key'}.</strong>{' '}
+        <strong>
+          {author} has {theirs ? 'saved this value' : 'deleted the key'}.
+        </strong>{' '}
+        {isInDoubt && !isOwn && 'Your earlier request may have been saved before that. '}
         {refusal && `It can no longer be edited here. ${refusal}.`}
       </p>
       {textOf(theirs) !== '' && (
@@ -51,7 +56,7 @@ function Conflict({ theirs, onChoose }: ConflictProps): VNode {
           </button>
           {theirs && (
             <button type="button" class="button" onClick={() => onChoose(textOf(theirs))}>
-              Edit their value
+              Edit {isOwn ? 'that' : 'their'} value
             </button>
           )}
         </div>
@@ -67,16 +72,18 @@ interface Props {
 }
 
 export function EditDialog({ protocol, record, onClose }: Props): VNode {
-  const { seen, write } = useSeenKey(record);
+  const { seen, isOwn, isInDoubt, write, verify } = useSeenKey(protocol, record.key, record);
   /** The version that the user has agreed to replace. */
   const [replaced, setReplaced] = useState<KeyRecord | undefined>(record);
   const [typed, setTyped] = useState(textOf(record));
   const original = textOf(replaced ?? record);
   const value = useMemo(() => ({ text: withLineEnds(typed, original) }), [typed, original]);
-  const save = async (reason: string): Promise<void> => {
-    const { revision } = await write({ action: 'put', protocol, key: record.key, value, reason });
-    showToast(`Saved as revision ${revision}.`);
-  };
+  const save = (reason: string): Promise<string> =>
+    write(
+      { action: 'put', protocol, key: record.key, value, reason },
+      value,
+      (revision) => `Saved as revision ${revision}.`,
+    );
   const choose = (text = typed): void => {
     setTyped(text);
     setReplaced(seen);
@@ -86,7 +93,8 @@ export function EditDialog({ protocol, record, onClose }: Props): VNode {
       title="Edit the value"
       action="Save"
       isBlocked={seen !== replaced}
-      onConfirm={save}
+      make={save}
+      verify={() => verify(value)}
       onClose={onClose}
     >
       <label class="field">
@@ -100,7 +108,9 @@ export function EditDialog({ protocol, record, onClose }: Props): VNode {
           onInput={(event) => setTyped(event.currentTarget.value)}
         />
       </label>
-      {seen !== replaced && <Conflict theirs={seen} onChoose={choose} />}
+      {seen !== replaced && (
+        <Conflict theirs={seen} isOwn={isOwn} isInDoubt={isInDoubt} onChoose={choose} />
+      )}
       <DiffView before={seen?.value ?? NO_VALUE} after={value} />
     </ConfirmDialog>
   );

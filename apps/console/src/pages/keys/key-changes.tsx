@@ -4,7 +4,7 @@ import { useState } from 'preact/hooks';
 import { withQuery } from '../../client/requests.ts';
 import { useResource } from '../../state/resource.ts';
 import { addressOf, joinNames, namesOf } from '../../text/client.ts';
-import { formatDayAndTime } from '../../text/format.ts';
+import { formatTime } from '../../text/time.ts';
 import { MissingMembers } from '../../widgets/missing-members.tsx';
 import { Pager } from '../../widgets/pager.tsx';
 import { Failure } from '../../widgets/placeholder.tsx';
@@ -34,7 +34,7 @@ function Version({
     <li>
       <details open={isOpen} onToggle={(event) => setOpen(event.currentTarget.open)}>
         <summary>
-          <b class="numeric">{formatDayAndTime(at)}</b> {verb} by <Text value={author} />
+          <b class="numeric">{formatTime(at)}</b> {verb} by <Text value={author} />
           <span class="muted small">
             <Text value={`Revision ${revision}${reason ? ` · ${reason}` : ''}`} />
           </span>
@@ -87,7 +87,7 @@ export function KeyChanges({ protocol, name: key, modRevision }: Props): VNode {
       </ol>
       {data?.gaps.map(({ from, until, reason }, index) => (
         <p key={index} class="muted small">
-          Gap {from > 0 && `from ${formatDayAndTime(from)} `}until {formatDayAndTime(until)}:{' '}
+          Gap {from > 0 && `from ${formatTime(from)} `}until {formatTime(until)}:{' '}
           <Message text={reason} />
         </p>
       ))}

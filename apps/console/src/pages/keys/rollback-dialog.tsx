@@ -1,6 +1,5 @@
 import type { Bytes, KeyRecord } from '@lockstep/admin/api';
 import type { VNode } from 'preact';
-import { showToast } from '../../state/toast.ts';
 import { ConfirmDialog } from '../../widgets/confirm-dialog.tsx';
 import { Text } from '../../widgets/text.tsx';
 import { DiffView } from './diff-view.tsx';
@@ -18,16 +17,19 @@ export interface Rollback {
 
 export function RollbackDialog(props: Rollback & { readonly onClose: () => void }): VNode {
   const { protocol, name: key, revision, value, current, onClose } = props;
-  const { seen, write } = useSeenKey(current);
-  const rollBack = async (reason: string): Promise<void> => {
-    const reply = await write({ action: 'rollback', protocol, key, revision, reason });
-    showToast(`Wrote the value of revision ${revision} as revision ${reply.revision}.`);
-  };
+  const { seen, write, verify } = useSeenKey(protocol, key, current);
+  const rollBack = (reason: string): Promise<string> =>
+    write(
+      { action: 'rollback', protocol, key, revision, reason },
+      value,
+      (written) => `Wrote the value of revision ${revision} as revision ${written}.`,
+    );
   return (
     <ConfirmDialog
       title={`Roll back to revision ${revision}?`}
       action="Roll back"
-      onConfirm={rollBack}
+      make={rollBack}
+      verify={() => verify(value)}
       onClose={onClose}
     >
       <p>

@@ -8,7 +8,8 @@ import { isRenewalOverdue } from '../../state/renewal.ts';
 import { formatCountdown } from '../../text/format.ts';
 import type { Tone } from '../../widgets/badge.tsx';
 import { Countdown } from '../../widgets/countdown.tsx';
-import { Icon, type IconName } from '../../widgets/icon.tsx';
+import type { IconName } from '../../widgets/icon.tsx';
+import { Notice } from '../../widgets/notice.tsx';
 import { Text } from '../../widgets/text.tsx';
 
 interface Props {
@@ -18,12 +19,9 @@ interface Props {
 }
 
 const notice = (tone: Tone, icon: IconName, title: string, text: ComponentChildren): VNode => (
-  <div class={`notice ${tone}`}>
-    <Icon name={icon} />
-    <p>
-      <strong>{title}</strong> {text}
-    </p>
-  </div>
+  <Notice tone={tone} icon={icon} title={title}>
+    {text}
+  </Notice>
 );
 
 /** Answers the first question about a stuck lock: will it become free by itself? */

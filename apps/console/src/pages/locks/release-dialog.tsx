@@ -1,8 +1,7 @@
 import type { LockDetail, UnlockReply, UnlockRequest } from '@lockstep/admin/api';
-import { shownName } from '@lockstep/model/names';
+import { abbreviated, shownName } from '@lockstep/model/names';
 import type { VNode } from 'preact';
-import { post } from '../../client/requests.ts';
-import { showToast } from '../../state/toast.ts';
+import { find, post, withQuery } from '../../client/requests.ts';
 import { ConfirmDialog } from '../../widgets/confirm-dialog.tsx';
 import { Icon } from '../../widgets/icon.tsx';
 import { Text } from '../../widgets/text.tsx';
@@ -16,16 +15,22 @@ export interface Release {
 export function ReleaseDialog(props: Release & { readonly onClose: () => void }): VNode {
   const { detail, token, onClose } = props;
   const { protocol, name, holders, queue } = detail;
-  const release = async (reason: string): Promise<void> => {
+  const release = async (reason: string): Promise<string> => {
     await post<UnlockReply>('unlock', { protocol, name, token, reason } satisfies UnlockRequest);
-    showToast(`Released ${shownName(name)} (token ${token}).`);
+    return `Released ${shownName(name)} (token ${token}).`;
+  };
+  const verify = async (): Promise<string | undefined> => {
+    const now = await find<LockDetail>(withQuery('lock', { protocol, name: abbreviated(name) }));
+    if (now?.holders.some((holder) => holder.token === token)) return undefined;
+    return `Token ${token} no longer holds ${shownName(name)}.`;
   };
   const owners = holders.filter((holder) => holder.token === token).map(({ owner }) => owner);
   return (
     <ConfirmDialog
       title="Release this lock?"
       action="Release"
-      onConfirm={release}
+      make={release}
+      verify={verify}
       onClose={onClose}
     >
       <dl class="pairs">

@@ -4,8 +4,9 @@ import type { ComponentChildren, VNode } from 'preact';
 import { linkTo } from '../../state/route.ts';
 import { axisOf, extentOf, isLost } from '../../state/timeline.ts';
 import { nameOf } from '../../text/client.ts';
-import { formatDayAndTime, formatTime, plural } from '../../text/format.ts';
+import { plural } from '../../text/format.ts';
 import { holdFacts, VALUE_NOT_KEPT } from '../../text/lock-event.ts';
+import { formatTime } from '../../text/time.ts';
 import { Badge, type Tone } from '../../widgets/badge.tsx';
 import { ClippedText } from '../../widgets/clipped-text.tsx';
 import { Message, Text } from '../../widgets/text.tsx';
@@ -127,9 +128,8 @@ export function TimelineChart({ history, waiters, namesLocks }: Props): VNode {
         <p class="muted">The journal has no such hold.</p>
       ) : (
         <div class="axis numeric muted small">
-          <span>{formatDayAndTime(axis.from)}</span>
-          <span>{formatTime((axis.from + axis.until) / 2)}</span>
-          <span>{formatDayAndTime(axis.until)}</span>
+          <span>{formatTime(axis.from)}</span>
+          <span>{formatTime(axis.until)}</span>
         </div>
       )}
       <ol class="lanes" aria-label="Holds and waits">
@@ -156,8 +156,7 @@ export function TimelineChart({ history, waiters, namesLocks }: Props): VNode {
           <li key={`gap ${index}`}>
             <Badge tone="warning">gap</Badge>
             <span>
-              {from > 0 ? formatDayAndTime(from) : 'Up'} to {formatDayAndTime(until)}:{' '}
-              <Message text={reason} />
+              {from > 0 ? formatTime(from) : 'Up'} to {formatTime(until)}: <Message text={reason} />
             </span>
           </li>
         ))}

@@ -3,6 +3,7 @@ import type { VNode } from 'preact';
 import { type Query, withQuery } from '../../client/requests.ts';
 import { useResource } from '../../state/resource.ts';
 import { setParams, useRoute } from '../../state/route.ts';
+import { inputTime } from '../../text/time.ts';
 import { Flag } from '../../widgets/flag.tsx';
 import { MissingMembers } from '../../widgets/missing-members.tsx';
 import { Pager } from '../../widgets/pager.tsx';
@@ -20,13 +21,6 @@ export const NO_TIMELINE = {
   lost: undefined,
   before: undefined,
 };
-
-/** As a `datetime-local` input wants it. */
-function localTime(ms: string | undefined): string {
-  const date = new Date(Number(ms));
-  const shifted = new Date(date.getTime() - 60_000 * date.getTimezoneOffset());
-  return shifted.toJSON()?.slice(0, 19) ?? '';
-}
 
 const showUntil = (time: string | number): void =>
   setParams({ until: new Date(time).getTime() || undefined, before: undefined }, 'push');
@@ -67,7 +61,7 @@ export function Timeline({ protocol, name, waiters = [] }: Props): VNode {
             key={until}
             type="datetime-local"
             step={1}
-            defaultValue={localTime(until)}
+            defaultValue={inputTime(Number(until))}
             onBlur={({ currentTarget: input }) =>
               input.value !== input.defaultValue && showUntil(input.value)
             }

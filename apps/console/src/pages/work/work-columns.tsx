@@ -1,7 +1,8 @@
 import type { GroupView, InstanceView, JobView } from '@lockstep/admin/api';
 import { rangesText, scheduleText } from '@lockstep/model/names';
 import type { VNode } from 'preact';
-import { formatCount, formatDayAndTime } from '../../text/format.ts';
+import { formatCount } from '../../text/format.ts';
+import { formatTime } from '../../text/time.ts';
 import { Badge, type Tone } from '../../widgets/badge.tsx';
 import { ClippedText } from '../../widgets/clipped-text.tsx';
 import type { Column } from '../../widgets/row-list.tsx';
@@ -31,7 +32,7 @@ function When({ at }: { readonly at: number }): VNode {
   const utc = new Date(at).toISOString();
   return (
     <time class="numeric" dateTime={utc} title={utc}>
-      {formatDayAndTime(at)}
+      {formatTime(at)}
     </time>
   );
 }
