@@ -7,6 +7,7 @@ import './styles/rows.css';
 import './styles/locks.css';
 import './styles/cluster.css';
 import './styles/keys.css';
+import './styles/work.css';
 import { render } from 'preact';
 import { App } from './shell/app.tsx';
 import { startTheme } from './state/theme.ts';

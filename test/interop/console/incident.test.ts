@@ -38,9 +38,7 @@ describe.runIf(testsWith('chromium')).each(SITES)('an operator, over %s,', (_, s
 
   beforeAll(async () => {
     contenders = new Contenders(operator.member);
-    await visit('locks');
-    await logIn();
-    await operator.page.getByRole('grid').waitFor();
+    await operator.enter();
   });
   afterAll(() => contenders?.close());
 

@@ -56,6 +56,24 @@ export class Operator {
     await this.page.keyboard.press('Enter');
   };
 
+  confirmAndWait = async (reason: string) => {
+    await this.confirm(reason);
+    await this.button('Working…').waitFor({ state: 'detached' });
+  };
+
+  /** Presses a button, and confirms its dialog. */
+  act = async (name: string, reason: string) => {
+    await this.button(name).click();
+    await this.confirmAndWait(reason);
+  };
+
+  /** Opens the console as an administrator. */
+  enter = async () => {
+    await this.visit('locks');
+    await this.logIn();
+    await this.page.getByRole('grid').waitFor();
+  };
+
   /** Calls the API as an administrator, past the browser. With a body, it posts. */
   api = async (path: string, body?: object) => {
     const answer = await fetch(`http://127.0.0.1:${this.member.ports.admin}/api/${path}`, {
@@ -72,6 +90,7 @@ export class Operator {
     const page = await this.browser.newPage({
       viewport: { width: 1280, height: 720 },
       reducedMotion: 'reduce',
+      timezoneId: 'Europe/Berlin',
       // Chromium cannot be given a CA on its command line.
       ignoreHTTPSErrors: true,
     });

@@ -6,6 +6,7 @@ import { Cluster } from '../../support/cluster.ts';
 import { Redis } from '../../support/redis.ts';
 import { pass } from '../../support/until.ts';
 import { consoleOf, launchBrowser } from './browser.ts';
+import { stopwatchOf } from './stopwatch.ts';
 
 const LOCKS = 100_000;
 const EVENTS_PER_SECOND = 1000;
@@ -37,19 +38,11 @@ try {
     await Promise.all(redis.pipeline(Array.from({ length: 1000 }, (_, i) => acquire(first + i))));
   }
   const page = await browser.newPage({ viewport: { width: 1280, height: 720 } });
-  const devtools = await page.context().newCDPSession(page);
-  await devtools.send('Performance.enable', { timeDomain: 'threadTicks' });
-  const metric = async (name: string): Promise<number> =>
-    (await devtools.send('Performance.getMetrics')).metrics.find((one) => one.name === name)!.value;
+  const stopwatch = await stopwatchOf(page, cluster.members[0]!);
   let replaced = 0;
-
-  /** Prints the time that an action takes, and the CPU time of the page's thread meanwhile. */
-  const measure = async (what: string, action: () => Promise<unknown>): Promise<void> => {
-    const [cpu, startedAt, before] = [await metric('ThreadTime'), performance.now(), replaced];
-    await action();
-    const ms = Math.round(performance.now() - startedAt);
-    const cpuMs = Math.round(((await metric('ThreadTime')) - cpu) * 1000);
-    console.log(`${what}: ${ms} ms, ${cpuMs} ms of CPU, ${2 * (replaced - before)} events`);
+  const measure = (what: string, action: () => Promise<unknown>): Promise<void> => {
+    const before = replaced;
+    return stopwatch.measure(what, action, () => `, ${2 * (replaced - before)} events`);
   };
   const painted = () =>
     page.evaluate('new Promise((done) => requestAnimationFrame(() => setTimeout(done)))');
@@ -82,8 +75,8 @@ try {
   await measure('sort', () => page.evaluate("location.hash = '#/locks?sort=token'").then(painted));
   await page.getByRole('link', { name: 'Events' }).click();
   await measure('watch events', () => pass(MEASURED_MS));
-  await devtools.send('HeapProfiler.collectGarbage');
-  console.log(`heap: ${Math.round((await metric('JSHeapUsedSize')) / 1e6)} MB`);
+  await page.requestGC();
+  console.log(`heap: ${Math.round((await stopwatch.metric('JSHeapUsedSize')) / 1e6)} MB`);
 } finally {
   clearInterval(churn);
   redis.close();

@@ -7,6 +7,7 @@ import { Cluster } from '../../support/cluster.ts';
 import { pass } from '../../support/until.ts';
 import { consoleOf, launchBrowser, PATIENT_MEMBERS } from './browser.ts';
 import { CONFIG_KEY, STUCK_LOCK, startExampleLoad } from './example-load.ts';
+import { NIGHTLY, putExampleJobs } from './example-work.ts';
 
 const TOKEN = 'the-admin-token-of-the-screenshots';
 const SIZES = { narrow: { width: 390, height: 780 }, wide: { width: 1280, height: 720 } };
@@ -66,6 +67,11 @@ try {
   await shoot('clients', 'most costly first');
   await page.getByRole('row').nth(1).click();
   await shoot('client', 'Last minute');
+  await putExampleJobs(member);
+  await visit('jobs');
+  await shoot('jobs', NIGHTLY);
+  await visit(`jobs?name=${NIGHTLY}`);
+  await shoot('job', 'Median');
   await visit('events');
   await shoot('events', 'granted');
 

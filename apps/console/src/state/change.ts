@@ -3,6 +3,7 @@
 // A request that has been sent cannot be taken back, and an answer can be lost. Say that a save
 // is applied, and then the link breaks. The change is now in doubt, so the console reads the key
 // until it can tell. It also reads before it sends the request again.
+import type { ActionResult } from '@lockstep/admin/api';
 import { RETRY_MS, type RequestError } from '../client/requests.ts';
 import { sentence } from '../text/format.ts';
 import { refreshAccess } from './access.ts';
@@ -11,7 +12,7 @@ import { showToast } from './toast.ts';
 
 export interface ChangeSteps {
   /** Makes the change, and returns a sentence about the result. */
-  readonly make: (reason: string) => Promise<string>;
+  readonly make: (reason: string) => Promise<string | ActionResult>;
   /** Reads the cluster. Returns a sentence if it shows the change. */
   readonly verify?: (() => Promise<string | undefined>) | undefined;
 }
@@ -24,6 +25,8 @@ export class Change extends Store {
   isInDoubt = false;
   error: RequestError | undefined;
   result: string | undefined;
+  /** Why the change may have no effect yet. */
+  warning: string | undefined;
   #isWatched = true;
   #timer: number | undefined;
 
@@ -35,7 +38,9 @@ export class Change extends Store {
     this.changed();
     try {
       const earlier = this.isInDoubt ? await verify?.() : undefined;
-      this.result ??= earlier ?? (await make(reason));
+      const made = earlier ?? (await make(reason));
+      if (typeof made === 'string') this.result = made;
+      else [this.result, this.warning] = [made.message, made.warning];
     } catch (thrown) {
       this.error = thrown as RequestError;
       this.isInDoubt ||= this.error.outcomeUnknown;
@@ -69,7 +74,8 @@ export class Change extends Store {
 
   #announce(): void {
     const outcome = this.isInDoubt ? 'Your change may have been made.' : 'Nothing was changed.';
-    if (this.result !== undefined) showToast(this.result);
+    if (this.warning !== undefined) showToast(`${this.result} ${this.warning}`, 'warning');
+    else if (this.result !== undefined) showToast(this.result);
     else showToast(`${outcome} ${sentence(this.error!.message)}`, 'warning');
   }
 }

@@ -13,7 +13,7 @@ export function Choice<T>({ label, options, value, onChange }: Props<T>): VNode 
     <fieldset class="choice" aria-label={label}>
       {options.map(([option, text]) => (
         <button
-          key={text}
+          key={String(option)}
           type="button"
           aria-pressed={option === value}
           onClick={() => onChange(option)}

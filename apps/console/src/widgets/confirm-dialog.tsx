@@ -25,12 +25,20 @@ interface Props extends ChangeSteps {
 
 /** What is known of a change that is neither plainly made nor plainly refused. */
 function Progress({ change }: { readonly change: Change }): VNode | null {
-  const { result, isBusy, isCancelled, isInDoubt } = change;
+  const { result, warning, isBusy, isCancelled, isInDoubt } = change;
   if (result !== undefined) {
-    const title = isInDoubt ? 'An answer was lost.' : 'It was too late to cancel.';
+    let title = 'Done, with a warning.';
+    if (isInDoubt) title = 'An answer was lost.';
+    else if (isCancelled) title = 'It was too late to cancel.';
     return (
-      <Notice key="made" tone={isInDoubt ? 'good' : 'warning'} icon="check" title={title} isAlert>
-        <Text value={result} verbatim />
+      <Notice
+        key="made"
+        tone={isInDoubt && !warning ? 'good' : 'warning'}
+        icon="check"
+        title={title}
+        isAlert
+      >
+        <Text value={warning ? `${result} ${warning}` : result} verbatim />
       </Notice>
     );
   }
@@ -54,7 +62,7 @@ export function ConfirmDialog(props: Props): VNode {
   const [reason, setReason] = useState('');
   const change = useStore(useState(() => new Change())[0]);
   const { result, error, isBusy, isCancelled, isInDoubt } = change;
-  const isPlainSuccess = result !== undefined && !isCancelled && !isInDoubt;
+  const isPlainSuccess = result !== undefined && !isCancelled && !isInDoubt && !change.warning;
   useLayoutEffect(() => () => change.leave(), []);
   useLayoutEffect(() => {
     if (!isPlainSuccess) return;

@@ -23,6 +23,8 @@ const PATHS = {
   keyboard: 'M2 5h16v10H2zM5.5 8.5h.01M8.5 8.5h.01M11.5 8.5h.01M14.5 8.5h.01M7 12h6',
   right: 'M8 5l5 5-5 5',
   down: 'M5 8l5 5 5-5',
+  up: 'M10 16.5v-13M5 8.5l5-5 5 5',
+  stop: 'M5 5h10v10H5z',
   value: 'M5 3h7l3 3v11H5zM8 10h4M8 13h4',
   refresh: 'M16 10a6 6 0 1 1-2-4.5L16 7.5M16 3.5v4h-4',
   undo: 'M7 4L3.5 7.5 7 11M3.5 7.5H12a4.25 4.25 0 0 1 0 8.5H8',

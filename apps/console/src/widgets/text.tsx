@@ -27,6 +27,13 @@ export const Text = ({ value, verbatim }: Props): VNode => (
   <bdi dir="ltr">{render(verbatim ? splitValue(value) : splitName(value))}</bdi>
 );
 
+/** A name within a sentence. */
+export const Name = ({ value }: { readonly value: string }): VNode => (
+  <span class="mono">
+    <Text value={value} />
+  </span>
+);
+
 /** Sentences from the server. Commands in them are set as code, and other times as everywhere. */
 export const Message = ({ text }: { readonly text: string }): VNode => (
   <bdi dir="ltr">
