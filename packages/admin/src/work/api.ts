@@ -142,6 +142,11 @@ export type JobAction = { readonly name: string } & (
       readonly due?: number | undefined;
       readonly from?: number | undefined;
       readonly to?: number | undefined;
+      /**
+       * The `now` of the view that the caller has read. If such a run was asked for after that, the
+       * answer is 409. So the request can be repeated when its answer is lost.
+       */
+      readonly since?: number | undefined;
     }
   | { readonly action: 'pause'; readonly reason?: string | undefined }
   | { readonly action: 'stop'; readonly due?: number | undefined }

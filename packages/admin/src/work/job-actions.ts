@@ -118,6 +118,20 @@ function withRequest(subject: Subject, request: Request): JobControl {
   throw new ApiError(429, `${REQUESTS_MAX} requests already wait for ${job}`, hint);
 }
 
+/** Without `times`, the run is for now. The controller takes a range from its beginning. */
+function checkNotRepeated(subject: Subject, times: Gap | undefined): void {
+  const { source, call, folder, record, control, job } = subject;
+  const since = wholeNumber('since', call.body.since);
+  if (since === undefined) return;
+  const { from, to } = times ?? { from: since + 1, to: Infinity };
+  const begun = historyOf(source.keys(), folder).filter(({ startedAt }) => startedAt > since);
+  const isRepeated =
+    control.requests.some((one) => ('due' in one ? !times && one.due >= from : one.to === to)) ||
+    [record.run, ...begun].some((one) => one?.isManual && one.due >= from && one.due <= to);
+  if (!isRepeated) return;
+  throw refusal(subject, `such a run of ${job} was already asked for, so no other is added`);
+}
+
 async function run(subject: Subject): Promise<Decision> {
   const { call, wall, record, job } = subject;
   const [due, from, to] = ['due', 'from', 'to'].map((field) => pastTime(subject, field));
@@ -126,11 +140,13 @@ async function run(subject: Subject): Promise<Decision> {
   }
   if (from === undefined) {
     if (due !== undefined) checkDue(subject, due);
+    checkNotRepeated(subject, due === undefined ? undefined : { from: due, to: due });
     const detail = `for ${utc(due ?? wall)}`;
     const control = withRequest(subject, { due: due ?? wall });
     return { control, message: `Asked for a run of ${job} ${detail}.`, detail };
   }
   const range = { from, to: to ?? wall };
+  checkNotRepeated(subject, range);
   const count = await inSlices(call, countOf(subject, range));
   const { gap } = record;
   const fillsGap = gap && from <= gap.from && scheduleOf(subject).next(range.to) > gap.to;
@@ -191,7 +207,7 @@ function reset(subject: Subject): Decision {
 type Decide = (subject: Subject) => Decision | Promise<Decision>;
 
 const ACTIONS = new Map<unknown, readonly [decide: Decide, ...fields: string[]]>([
-  ['run', [run, 'due', 'from', 'to']],
+  ['run', [run, 'due', 'from', 'to', 'since']],
   ['pause', [pause]],
   ['resume', [resume]],
   ['stop', [stop, 'due']],
