@@ -106,15 +106,19 @@ describe.runIf(testsWith('chromium'))('the console on a bad link', () => {
     let runs = 0;
     void client.schedule('report', RARELY, () => runs++);
     await visit('jobs?name=report');
-    meddle(loseAnswer);
-    await act('Run now…', 'why');
-    await expectText(dialog(), 'Your change may have been made.');
-    await expect.poll(async () => (await api('job?name=report')).history, PATIENCE).toHaveLength(1);
-    await button('Run').click();
-    await expectText(dialog(), /An answer was lost\..*already/);
-    const { run, requests } = await api('job?name=report');
-    expect([runs, run, requests]).toEqual([1, undefined, []]);
-    await close();
+    const job = () => api('job?name=report');
+    for (const [before, name] of ['Run now…', 'Run again…'].entries()) {
+      await button(name).waitFor();
+      meddle(loseAnswer);
+      await act(name, 'why');
+      await expectText(dialog(), 'Your change may have been made.');
+      await expect.poll(async () => (await job()).history, PATIENCE).toHaveLength(before + 1);
+      await button('Run').click();
+      await expectText(dialog(), 'was already asked for, so no other is added');
+      const { run, requests } = await job();
+      expect([runs, run, requests]).toEqual([before + 1, undefined, []]);
+      await close();
+    }
 
     meddle(loseAnswer);
     await act('Pause…', 'why');
