@@ -26,8 +26,8 @@ it('gives a move to the instance that holds the partition, also if two have one 
   const shares = sharesOf({
     name: 'orders',
     instances: [
-      { id: 'a', owner: 'web', partitions: [0], held: [0, 1] },
-      { id: 'b', owner: 'web', partitions: [1, 2, 3, 4], held: [2] },
+      { id: 'a', owner: 'web', partitions: [0], held: [0, 1], failing: [] },
+      { id: 'b', owner: 'web', partitions: [1, 2, 3, 4], held: [2], failing: [4] },
     ],
     otherHolders: [{ owner: 'gone', held: [3] }],
     unheld: [4],
@@ -40,7 +40,7 @@ it('gives a move to the instance that holds the partition, also if two have one 
   expect(shares.map((one) => [one.owner, one.held, moving(one), one.awaited])).toEqual([
     [undefined, [4], [], []],
     ['web', [0, 1], [1], []],
-    ['web', [2], [], [1, 3, 4]],
+    ['web', [2], [], [1, 3]],
     ['gone', [3], [3], []],
   ]);
 });

@@ -32,7 +32,7 @@ function nights(today: number) {
 /** No instance runs any of them. */
 export async function putExampleJobs(member: Member): Promise<void> {
   const today = Date.now() - (Date.now() % DAY_MS);
-  const daily = { schedule: DAILY, after: today, next: today + DAY_MS };
+  const daily = { schedule: DAILY, after: today, next: today + DAY_MS, reading: today + DAY_MS };
   const attempts = nights(today);
   const keys: Record<string, object> = {
     [`${NIGHTLY}.job/record`]: { ...daily, last: { ...attempts.at(-1), failures: 1 } },

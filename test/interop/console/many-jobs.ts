@@ -23,7 +23,12 @@ try {
   const keys: [key: string, value: object | string, lease?: bigint][] = [];
   const due = Date.now() - (Date.now() % DAY_MS);
   const last = { due, attempt: 1, failures: 0, owner: 'web-1:412', token: 7, endedAt: due + 900 };
-  const record = { schedule: `every ${DAY_MS} ms`, after: due, next: due + DAY_MS };
+  const record = {
+    schedule: `every ${DAY_MS} ms`,
+    after: due,
+    next: due + DAY_MS,
+    reading: due + DAY_MS,
+  };
   for (let job = 0; job < JOBS; job++) {
     const outcome = job % 100 === 0 ? 'failed' : 'succeeded';
     keys.push([`job-${job}.job/record`, { ...record, last: { ...last, outcome } }]);
@@ -35,7 +40,8 @@ try {
   keys.push(['orders.group/plan', { partitions: PARTITIONS, shares }]);
   for (const [id, share] of Object.entries(shares)) {
     keys.push([`orders.group/instances/${id}`, { partitions: PARTITIONS, owner: id }, lease]);
-    for (const one of share!) keys.push([`orders.partition/${one}/${lease.toString(16)}`, id, lease]);
+    for (const one of share!)
+      keys.push([`orders.partition/${one}/${lease.toString(16)}`, id, lease]);
   }
   for (let first = 0; first < keys.length; first += PUTS_PER_TXN) {
     const success = keys.slice(first, first + PUTS_PER_TXN).map(([key, value, lease = 0n]) => {

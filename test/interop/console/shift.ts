@@ -34,8 +34,8 @@ export async function takeShift(operator: Operator): Promise<void> {
   await api('job', { action: 'run', name: 'report' });
   const attempt = details().getByLabel('Attempt', { exact: true });
 
-  // Find the cause of a failure, and run that time again.
-  await visit('jobs');
+  // From the alarm, find the cause of a failure, and run that time again.
+  await page.getByRole('link', { name: 'See the jobs' }).click();
   await page.getByRole('button', { name: 'last run failed 1' }).click();
   await row('report').click();
   await expectText(details(), /has failed\. Attempt 1 ended on web-\d:\d+ at \d+ \w+ [\d:]+ CES?T/);
@@ -62,7 +62,10 @@ export async function takeShift(operator: Operator): Promise<void> {
 
   // Drain a host, and let it back.
   work = () => {};
-  const first = details().getByLabel('Instances').getByRole('listitem').filter({ hasText: 'web-1' });
+  const first = details()
+    .getByLabel('Instances')
+    .getByRole('listitem')
+    .filter({ hasText: 'web-1' });
   await first.getByRole('button').click();
   await button('Its host').click();
   await operator.confirmAndWait('a new kernel');

@@ -21,8 +21,12 @@ export async function stopwatchOf(page: Page, member: Member): Promise<Stopwatch
       const [before, startedAt] = [await seconds(), performance.now()];
       await action();
       const ms = Math.round(performance.now() - startedAt);
-      const [own, served] = (await seconds()).map((one, at) => Math.round(1000 * (one - before[at]!)));
-      console.log(`${what}: ${ms} ms, CPU ${own} ms in the page, ${served} ms in the member${note()}`);
+      const [own, served] = (await seconds()).map((one, at) =>
+        Math.round(1000 * (one - before[at]!)),
+      );
+      console.log(
+        `${what}: ${ms} ms, CPU ${own} ms in the page, ${served} ms in the member${note()}`,
+      );
     },
   };
 }

@@ -207,7 +207,11 @@ describe.runIf(testsWith('chromium'))('jobs and groups in the console', () => {
     await expectText(details().getByLabel('Instances'), 'drained');
     expect((await api('job?name=foreign')).instances[0].isDrained).toBeUndefined();
     await details().getByRole('link', { name: 'See its drain' }).click();
-    await act('Let back…', 'done');
-    await expectText(operator.page.getByRole('main'), 'Nothing is drained');
+    // Each of its prefixes has a drain.
+    const drain = operator.page.getByRole('listitem').filter({ hasText: 'under /pay/' });
+    await drain.getByRole('button').click();
+    await operator.confirmAndWait('done');
+    await drain.waitFor({ state: 'detached' });
+    expect((await api('job?name=/pay/sweep')).instances[0].isDrained).toBeUndefined();
   });
 });

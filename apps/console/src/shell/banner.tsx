@@ -7,6 +7,7 @@ import { sentence } from '../text/format.ts';
 import { formatTime } from '../text/time.ts';
 import { Icon } from '../widgets/icon.tsx';
 import { Message, Text } from '../widgets/text.tsx';
+import { WorkLink } from '../widgets/work-link.tsx';
 
 const banner = (tone: 'warning' | 'error', title: string, text: ComponentChildren): VNode => (
   <div class={`banner notice ${tone}`} role="alert">
@@ -63,5 +64,11 @@ export function Banner({ showsAlarms }: { readonly showsAlarms: boolean }): VNod
     return banner('error', 'No quorum.', text);
   }
   const alarm = cluster.alarms.find(({ level }) => level === 'error') ?? cluster.alarms[0];
-  return alarm && showsAlarms ? banner(alarm.level, sentence(alarm.reason), remedy) : null;
+  if (alarm === undefined || !showsAlarms) return null;
+  const links = (
+    <>
+      {remedy} <WorkLink id={alarm.id} />
+    </>
+  );
+  return banner(alarm.level, sentence(alarm.reason), links);
 }

@@ -11,7 +11,7 @@ export interface Share {
   readonly held: readonly number[];
   /** The part of `held` that is to move. */
   readonly leaving: readonly MoveView[];
-  /** The part of the instance's share in the plan that it does not hold yet. */
+  /** The part of the instance's share in the plan that it has not got yet. */
   readonly awaited: readonly number[];
 }
 
@@ -42,7 +42,7 @@ export function sharesOf(group: GroupView): Share[] {
     ...instances.map((instance) => ({
       ...share(instance.id, instance.owner, instance.held),
       instance,
-      awaited: filtered(instance.partitions, instance.held, false),
+      awaited: filtered(instance.partitions, [...instance.held, ...instance.failing], false),
     })),
     ...otherHolders.map(({ owner, held }) => share(`:${owner}`, owner, held)),
   ];

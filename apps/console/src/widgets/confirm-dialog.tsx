@@ -94,7 +94,8 @@ export function ConfirmDialog(props: Props): VNode {
               onInput={(event) => setReason(event.currentTarget.value)}
             />
             <small>
-              Goes to the audit log, from <Text value={access.value?.caller ?? ''} />.
+              {access.value?.tenant === undefined ? 'Goes to the audit log, from ' : 'From '}
+              <Text value={access.value?.caller ?? ''} />.
             </small>
           </label>
         )}

@@ -5,6 +5,7 @@ import { Badge } from '../../widgets/badge.tsx';
 import { Command } from '../../widgets/command.tsx';
 import { Icon } from '../../widgets/icon.tsx';
 import { Message, Text } from '../../widgets/text.tsx';
+import { WorkLink } from '../../widgets/work-link.tsx';
 
 export function Alarms({ alarms }: { readonly alarms: readonly Alarm[] }): VNode | null {
   if (alarms.length === 0) return null;
@@ -23,7 +24,7 @@ export function Alarms({ alarms }: { readonly alarms: readonly Alarm[] }): VNode
               </Badge>
             </p>
             <p>
-              <Message text={sentence(remedy)} />
+              <Message text={sentence(remedy)} /> <WorkLink id={id} />
             </p>
             <Command text={command} />
           </div>

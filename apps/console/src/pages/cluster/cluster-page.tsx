@@ -15,6 +15,7 @@ export function ClusterPage(): VNode {
   if (cluster === undefined) return <Loading what="the cluster" />;
   const { members, quorum, leader } = cluster;
   const reachable = members.filter((member) => member.reachable).length;
+  const pastQuorum = quorum ? 'present' : 'lost';
   const tile = (title: string, tone: Tone | undefined, value: string, note?: string): VNode => (
     <div class="card">
       <dt>{title}</dt>
@@ -42,7 +43,7 @@ export function ClusterPage(): VNode {
           leader ?? 'none',
           `term ${cluster.term}`,
         )}
-        {tile('Quorum', quorum ? 'good' : 'error', quorum ? 'Yes' : 'Lost')}
+        {tile('Quorum', quorum ? 'good' : 'error', isOld ? pastQuorum : quorum ? 'Yes' : 'Lost')}
         {tile(
           'Reachable members',
           reachable < members.length ? 'warning' : undefined,

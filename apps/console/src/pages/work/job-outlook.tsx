@@ -57,6 +57,7 @@ function sentencesOf(job: JobDetails): Sentences | undefined {
 export function JobOutlook({ job }: { readonly job: JobDetails }): VNode {
   const { state, last, paused, gap, isOld, instances } = job;
   const [tone, icon] = JOB_STATES[state];
+  const end = last?.outcome === 'failed' ? 'has failed' : 'was abandoned';
   const [title, rest = ''] = sentencesOf(job) ?? [];
   return (
     <>
@@ -66,11 +67,7 @@ export function JobOutlook({ job }: { readonly job: JobDetails }): VNode {
         </Notice>
       )}
       {last && hasFailed(job) && (
-        <Notice
-          tone="error"
-          icon="close"
-          title={`The run for ${formatTime(last.due)} ${last.outcome === 'failed' ? 'has failed' : 'was abandoned'}.`}
-        >
+        <Notice tone="error" icon="close" title={`The run for ${formatTime(last.due)} ${end}.`}>
           <Text value={failureText(last)} verbatim />
         </Notice>
       )}
