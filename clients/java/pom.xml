@@ -30,7 +30,7 @@
       <version>1.69.1</version>
       <optional>true</optional>
     </dependency>
-    <!-- The jar has its own copy of these five. Being optional keeps them out of a user's build. -->
+    <!-- The jar has its own copy of these four. Being optional keeps them out of a user's build. -->
     <dependency>
       <groupId>io.grpc</groupId>
       <artifactId>grpc-netty</artifactId>
@@ -60,12 +60,6 @@
       <groupId>com.google.code.gson</groupId>
       <artifactId>gson</artifactId>
       <version>2.15.0</version>
-      <optional>true</optional>
-    </dependency>
-    <dependency>
-      <groupId>com.cronutils</groupId>
-      <artifactId>cron-utils</artifactId>
-      <version>9.2.1</version>
       <optional>true</optional>
     </dependency>
     <dependency>
@@ -175,7 +169,6 @@
               <include>io.grpc:*</include>
               <include>io.netty:*</include>
               <include>io.perfmark:*</include>
-              <include>com.cronutils:*</include>
               <include>com.google.code.gson:*</include>
               <include>com.google.guava:*</include>
               <include>com.google.protobuf:*</include>
@@ -185,7 +178,6 @@
             <relocation><pattern>io.grpc</pattern><shadedPattern>shaded.lockstep.grpc</shadedPattern></relocation>
             <relocation><pattern>io.netty</pattern><shadedPattern>shaded.lockstep.io.netty</shadedPattern></relocation>
             <relocation><pattern>io.perfmark</pattern><shadedPattern>shaded.lockstep.perfmark</shadedPattern></relocation>
-            <relocation><pattern>com.cronutils</pattern><shadedPattern>shaded.lockstep.cronutils</shadedPattern></relocation>
             <relocation><pattern>com.google</pattern><shadedPattern>shaded.lockstep.google</shadedPattern></relocation>
             <relocation><pattern>lockstep.wire</pattern><shadedPattern>shaded.lockstep.wire</shadedPattern></relocation>
           </relocations>
@@ -193,8 +185,6 @@
             <filter>
               <artifact>*:*</artifact>
               <excludes>
-                <exclude>com/cronutils/*.properties</exclude>
-                <exclude>com/cronutils/validation/**</exclude>
                 <exclude>core/**</exclude>
                 <exclude>google/**</exclude>
                 <exclude>META-INF/*.properties</exclude>

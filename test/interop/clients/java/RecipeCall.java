@@ -45,6 +45,7 @@ class RecipeCall {
       client.schedule(name, job(), options, (hold, run) -> take(hold, run.due().toEpochMilli(), run.attempt()));
     } else {
       var group = GroupOptions.partitions(given.get("partitions").getAsInt()).withValue(text("value")).withThreads(Scenarios.threads);
+      if (given.has("instance")) group = group.withInstance(text("instance"));
       client.share(name, group, options, (hold, partition) -> take(hold, partition, 0));
     }
     return null;
@@ -61,6 +62,7 @@ class RecipeCall {
     }
     if (given.has("missed")) job = job.withMissed(JobOptions.Missed.valueOf(text("missed").toUpperCase(Locale.ROOT)));
     if (given.has("attempts")) job = job.withAttempts(given.get("attempts").getAsInt());
+    if (given.has("timeLimit")) job = job.withTimeLimit(Scenarios.ms(given, "timeLimit"));
     return given.has("backoff") ? job.withBackoff(Scenarios.ms(given, "backoff")) : job;
   }
 
@@ -90,8 +92,8 @@ class RecipeCall {
     note("end", turn);
     turn.hasEnded = true;
     if (turn.isInterrupted) Thread.currentThread().interrupt();
-    if (ending.equals("fatal")) throw new AssertionError();
-    if (ending.equals("throw")) throw new IOException();
+    if (ending.equals("fatal")) throw new AssertionError("the work has failed");
+    if (ending.equals("throw")) throw new IOException("the work has failed");
   }
 
   /** An interrupt would close a channel, but not this stream. */

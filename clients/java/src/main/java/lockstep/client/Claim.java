@@ -9,8 +9,8 @@ import java.util.List;
 import java.util.regex.Pattern;
 import lockstep.wire.KeyValue;
 
-/** What a caller asks for. {@code permits} is 0 for a lock or an election. */
-record Claim(List<String> names, int permits, boolean isTerm, LockOptions options) {
+/** What a caller asks for. {@code permits} is 0 for a lock or an election. An offer stays out of the status and the traces. */
+record Claim(List<String> names, int permits, boolean isTerm, boolean isOffer, LockOptions options) {
   /** Each name takes three of the 128 operations that a transaction may have by default. */
   static final int NAMES_MAX = 40;
   static final Pattern PERMITS_IN_VALUE = Pattern.compile("semaphore/(\\d+) ");
@@ -22,23 +22,27 @@ record Claim(List<String> names, int permits, boolean isTerm, LockOptions option
   }
 
   static Claim lock(String name, LockOptions options) {
-    return new Claim(List.of(Arguments.text("name", name)), 0, false, options);
+    return new Claim(List.of(Arguments.text("name", name)), 0, false, false, options);
   }
 
   static Claim locks(Collection<String> given, LockOptions options) {
     var names = requireNonNull(given, "names").stream().map(name -> Arguments.text("name", name)).distinct().toList();
     Arguments.require(!names.isEmpty() && names.size() <= NAMES_MAX, "Give 1 to " + NAMES_MAX + " names, not " + names.size());
-    return new Claim(names, 0, false, options);
+    return new Claim(names, 0, false, false, options);
   }
 
   static Claim semaphore(String name, int permits, LockOptions options) {
     Arguments.require(permits >= 1 && permits <= 1_000_000_000, "permits must be from 1 to 10^9, not " + permits);
-    return new Claim(List.of(Arguments.text("name", name)), permits, false, options);
+    return new Claim(List.of(Arguments.text("name", name)), permits, false, false, options);
+  }
+
+  static Claim offer(String name, LockOptions options) {
+    return new Claim(List.of(name), 0, false, true, options);
   }
 
   static Claim term(String name, LockOptions options) {
     Arguments.require(requireNonNull(options, "options").wait == LockOptions.FOREVER, "lead takes no wait; interrupt it instead");
-    return new Claim(List.of(Arguments.text("name", name)), 0, true, options);
+    return new Claim(List.of(Arguments.text("name", name)), 0, true, false, options);
   }
 
   /** A key without a lease never leaves the queue, unless it stands for another protocol's holder. */

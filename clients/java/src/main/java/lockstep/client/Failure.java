@@ -37,6 +37,11 @@ final class Failure extends Exception {
     return code == Status.Code.UNIMPLEMENTED;
   }
 
+  /** The cluster has found a mistake in what the program passed. */
+  boolean isMistake() {
+    return code == Status.Code.INVALID_ARGUMENT && getMessage().startsWith("lockstep: ");
+  }
+
   /** Another member, or a later attempt, may succeed. */
   boolean isTransient() {
     return switch (code) {

@@ -128,7 +128,7 @@ public final class Hold implements AutoCloseable {
   }
 
   void start() {
-    unreleased.add(this);
+    if (!claim.isOffer()) unreleased.add(this);
     contender.onChange = this::update;
     synchronized (monitor) {
       timer = threads.after(WATCH_AFTER, this::tick);
@@ -188,9 +188,17 @@ public final class Hold implements AutoCloseable {
     return hasReached(State.LOST);
   }
 
-  /** A hold that its own work has released is not lost. */
-  boolean isLost() {
-    return hasEnded() && loss() != null;
+  /** Returns why the holder was signalled, or null. It does not read the clock. */
+  Reason alarm() {
+    return states.alarm;
+  }
+
+  boolean wasAskedToStop() {
+    return states.asked != null;
+  }
+
+  String key() {
+    return contender.keys.getFirst().toStringUtf8();
   }
 
   void askToStop(Reason reason) {

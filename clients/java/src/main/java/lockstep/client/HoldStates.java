@@ -17,13 +17,12 @@ final class HoldStates {
     RELEASED
   }
 
-  /** Why the holder was signalled, and why the hold has ended. */
-  volatile Reason alarm, ending;
+  /** Why the holder was asked to stop, why it was signalled, and why the hold has ended. */
+  volatile Reason asked, alarm, ending;
   private final boolean isTerm;
   private final long grace;
   private final Consumer<State> onEnter;
   private State state = State.HELD;
-  private Reason asked;
   private long graceEnd = Long.MAX_VALUE;
   /** It stays as it is once renewals have stopped, although other holds may renew the lease. */
   private LeaseState lease;

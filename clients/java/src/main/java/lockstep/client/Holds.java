@@ -50,7 +50,7 @@ final class Holds {
   }
 
   Hold acquire(Claim claim) throws InterruptedException {
-    var report = new Report(tracer, claim);
+    var report = new Report(claim.isOffer() ? null : tracer, claim);
     var left = new CompletableFuture<Void>();
     var contender = new Contender(shared, claim);
     var interrupter = new Interrupter();

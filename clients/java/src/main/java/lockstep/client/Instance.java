@@ -3,7 +3,7 @@ package lockstep.client;
 import java.util.List;
 
 /**
- * A live member of a group.
+ * A live instance of a group.
  *
  * @param id is new whenever the instance joins
  * @param partitions its share. A partition that is moving here may still be with its last holder.

@@ -10,7 +10,7 @@ import com.google.gson.JsonParseException;
 import com.google.gson.JsonPrimitive;
 import com.google.gson.Strictness;
 
-/** Reads the JSON that other instances have written. */
+/** The JSON of offers, orders and reports. */
 final class Json {
   private static final Gson STRICT = new GsonBuilder().setStrictness(Strictness.STRICT).create();
 
@@ -25,14 +25,11 @@ final class Json {
     }
   }
 
-  /** Returns whether it is a whole number that every client reads exactly. */
-  static boolean isWhole(JsonElement value) {
-    return value instanceof JsonPrimitive number && number.isNumber()
-        && number.getAsDouble() % 1 == 0 && Math.abs(number.getAsDouble()) < 1L << 53;
-  }
-
-  static boolean isWithin(JsonElement value, long least, long most) {
-    return isWhole(value) && value.getAsLong() >= least && value.getAsLong() <= most;
+  /** Returns a copy with one more field. It leaves out a null, which the cluster would refuse. */
+  static JsonObject with(JsonObject object, String field, Object value) {
+    var copy = object.deepCopy();
+    if (value != null) copy.add(field, STRICT.toJsonTree(value));
+    return copy;
   }
 
   /** Returns empty text if the field is missing. */

@@ -217,16 +217,30 @@ public final class LockstepClient implements AutoCloseable {
   }
 
   /**
-   * Runs the work for each due time, on one of all instances that make this call. It runs on another
-   * thread, while this thread waits. An exception is logged, and the run is tried again. If its holder
-   * is lost or stops, another instance repeats it.
+   * Runs the work for each due time, on one of all instances that make this call, under the lock {@code name}.
+   * It runs on another thread, while this thread waits. An exception or an Error is logged, and the run is
+   * tried again. If its holder is lost or stops, another instance repeats it.
    *
-   * <p>The call waits out an outage. It ends when the client closes, when the work throws an Error, or when
-   * the program interrupts this thread, which also interrupts the work.
+   * <p>The call waits out an outage. It ends when the client closes, or when the program interrupts this
+   * thread, which also interrupts the work.
+   *
+   * @throws IllegalArgumentException if the schedule is wrong. The cluster checks it, once it is reached.
+   * @throws RefusedException if the cluster is too old for jobs, or is etcd
    */
   public void schedule(String name, JobOptions job, LockOptions options, JobWork work) throws InterruptedException {
-    var recipe = new Recipe(this, holds, "job", name, options);
-    recipe.run(new ScheduledJob(recipe, job, work)::run);
+    var recipe = new Recipe(this, requests, holds, "job", name, options);
+    recipe.run(new ScheduledJob(recipe, job, work));
+  }
+
+  /** Like {@link #startJob(String, JobOptions, LockOptions, JobWork)}, with the default options. */
+  public Worker startJob(String name, JobOptions job, JobWork work) {
+    return startJob(name, job, LockOptions.defaults(), work);
+  }
+
+  /** Like {@link #schedule(String, JobOptions, LockOptions, JobWork)}, but returns at once. The work runs on a virtual thread. */
+  public Worker startJob(String name, JobOptions job, LockOptions options, JobWork work) {
+    var recipe = new Recipe(this, requests, holds, "job", name, options);
+    return recipe.start(new ScheduledJob(recipe, job, work));
   }
 
   /** Like {@link #share(String, GroupOptions, LockOptions, PartitionWork)}, with the default options. */
@@ -237,26 +251,37 @@ public final class LockstepClient implements AutoCloseable {
   /**
    * Spreads the partitions evenly over all instances that make this call, and runs the work on a thread
    * for each partition of this one. When a partition moves, its work has the grace to finish. Work that
-   * ends earlier runs again after a pause, and its exception is logged. The call ends as
+   * ends earlier runs again after a pause, and what it throws is logged, and can move the partition. The call ends as
    * {@link #schedule(String, JobOptions, LockOptions, JobWork)} does, once all work has ended.
    *
    * @throws RefusedException if live instances have another number of partitions
    */
   public void share(String name, GroupOptions group, LockOptions options, PartitionWork work) throws InterruptedException {
-    var recipe = new Recipe(this, holds, "group", name, options);
-    recipe.run(new GroupInstance(recipe, group, work)::run);
+    var recipe = new Recipe(this, requests, holds, "group", name, options);
+    recipe.run(new SharedWork(recipe, group, work));
+  }
+
+  /** Like {@link #startGroup(String, GroupOptions, LockOptions, PartitionWork)}, with the default options. */
+  public Worker startGroup(String name, GroupOptions group, PartitionWork work) {
+    return startGroup(name, group, LockOptions.defaults(), work);
+  }
+
+  /** Like {@link #share(String, GroupOptions, LockOptions, PartitionWork)}, but returns at once. */
+  public Worker startGroup(String name, GroupOptions group, LockOptions options, PartitionWork work) {
+    var recipe = new Recipe(this, requests, holds, "group", name, options);
+    return recipe.start(new SharedWork(recipe, group, work));
   }
 
   /** Returns the live instances of a group, in the order of their ids. */
   public List<Instance> instances(String name) throws InterruptedException {
-    var prefix = GroupView.prefixOf(name);
-    return GroupView.of(prefix, list(prefix)).instances();
+    var prefix = Instances.prefixOf(name);
+    return Instances.in(prefix, list(prefix));
   }
 
   /** Like {@link #instances}, as a value that stays current. See {@link #config(String, Function)}. */
   public Config<List<Instance>> watchInstances(String name) throws InterruptedException {
-    var prefix = GroupView.prefixOf(name);
-    return config(prefix, keys -> GroupView.of(prefix, keys).instances());
+    var prefix = Instances.prefixOf(name);
+    return config(prefix, keys -> Instances.in(prefix, keys));
   }
 
   /** Returns a key's value from a linearizable read. */

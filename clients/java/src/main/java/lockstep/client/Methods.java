@@ -37,6 +37,8 @@ final class Methods {
       method("etcdserverpb.Auth/Authenticate", UNARY, AuthenticateRequest.getDefaultInstance(), AuthenticateResponse.getDefaultInstance());
   static final MethodDescriptor<PipelineRequest, PipelineResponse> PIPELINE =
       method("lockstep.Client/Pipeline", BIDI_STREAMING, PipelineRequest.getDefaultInstance(), PipelineResponse.getDefaultInstance());
+  static final MethodDescriptor<TxnRequest, Empty> CHECK_OFFER =
+      method("lockstep.Client/CheckOffer", UNARY, TxnRequest.getDefaultInstance(), Empty.getDefaultInstance());
 
   private Methods() {}
 

@@ -51,8 +51,8 @@ final class Report {
   }
 
   /** No caller gets the exception of a recipe's work, so this record has it. {@code cause} may be null. */
-  static void ofRecipe(String kind, String name, String text, Exception cause) {
-    Log.write(Level.WARN, kind, Map.of("name", name), "The {} {} {}", kind, quoted(name), text, cause);
+  static void ofRecipe(Level level, String kind, String name, String text, Throwable cause) {
+    Log.write(level, kind, Map.of("name", name), "The {} {} {}", kind, quoted(name), text, cause);
   }
 
   void waiting() {

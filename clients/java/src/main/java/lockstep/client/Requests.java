@@ -14,6 +14,7 @@ import java.util.concurrent.atomic.AtomicLong;
 import java.util.function.BooleanSupplier;
 import lockstep.wire.Compare;
 import lockstep.wire.DeleteRangeRequest;
+import lockstep.wire.Empty;
 import lockstep.wire.KeyValue;
 import lockstep.wire.LeaseRequest;
 import lockstep.wire.PutRequest;
@@ -62,6 +63,30 @@ final class Requests {
 
   Answer txn(Connection.Plan plan, TxnRequest.Builder builder) throws InterruptedException {
     var request = builder.build();
+    return inTurn(plan, (session, limit) -> {
+      long least = revision.get();
+      return checked(new Answer(session.txn(request, plan.onceIf == null, limit), session), least);
+    });
+  }
+
+  /** Throws if the cluster would not accept this offer. */
+  Empty checkOffer(Write offer) throws InterruptedException {
+    var request = TxnRequest.newBuilder().addSuccess(offer.operation).build();
+    return inTurn(connection.plan(), (session, limit) -> {
+      try {
+        return session.call(Methods.CHECK_OFFER, request, limit);
+      } catch (Failure failure) {
+        if (failure.isMistake()) throw new IllegalArgumentException(failure.getMessage().replaceFirst("lockstep: ", ""));
+        if (!failure.isUnimplemented()) throw failure;
+        // A server that lacks etcd's methods too is only a wrong endpoint.
+        session.call(Methods.TIME_TO_LIVE, LeaseRequest.getDefaultInstance(), limit);
+        throw new RefusedException("This cluster cannot run jobs or groups. Upgrade all members to the version of this library, "
+            + "and run `lockstep upgrade finalize`. etcd cannot run them.", false);
+      }
+    });
+  }
+
+  private <R> R inTurn(Connection.Plan plan, Connection.Attempt<R> attempt) throws InterruptedException {
     long since = now();
     // Time spent queued behind requests that the cluster answered does not count.
     while (!turns.tryAcquire(timeLeft(plan, since), NANOSECONDS)) {
@@ -69,10 +94,7 @@ final class Requests {
     }
     try {
       plan.timeout = timeLeft(plan, since);
-      return connection.call(plan, (session, limit) -> {
-        long least = revision.get();
-        return checked(new Answer(session.txn(request, plan.onceIf == null, limit), session), least);
-      });
+      return connection.call(plan, attempt);
     } finally {
       turns.release();
     }

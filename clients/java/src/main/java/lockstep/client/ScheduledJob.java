@@ -1,97 +1,82 @@
 package lockstep.client;
 
-import static java.lang.System.currentTimeMillis;
+import static java.nio.charset.StandardCharsets.UTF_8;
 import static java.util.Objects.requireNonNull;
 
+import com.google.gson.JsonObject;
 import java.time.Instant;
+import java.util.Arrays;
+import lockstep.client.Offer.Order;
+import lockstep.client.Recipe.Ending;
 import lockstep.client.Recipe.Turn;
 
-/** A scheduled job. Every instance sleeps by its own clock, and the record decides under the lock. */
-final class ScheduledJob {
-  /** The wall clock can jump and the record can change, so no sleep is longer. */
-  private static final long SLEEP_MILLIS_MAX = 60_000;
-  private static final long SKEW_MILLIS_MAX = 3_600_000;
+/** A scheduled job. For each order, the instance takes the job's lock, works and reports. */
+final class ScheduledJob implements Threads.Task {
+  /** After its report, an instance keeps its offer until the cluster has recorded that, but no longer than this. */
+  private static final long RECORDED_WITHIN = 3 * Clock.SECOND;
 
   private final Recipe recipe;
   private final JobOptions job;
   private final JobWork work;
-  private final String key;
-  private boolean isNew = true;
-  /** As last read or written. Each write expects it. */
-  private long revision;
+  private boolean hasBegun;
 
   ScheduledJob(Recipe recipe, JobOptions job, JobWork work) {
     this.recipe = recipe;
     this.job = requireNonNull(job, "job");
     this.work = requireNonNull(work, "work");
-    this.key = recipe.name + ".job/record";
   }
 
-  void run() throws InterruptedException {
-    while (true) {
-      var record = read(recipe.stop);
-      if (record.step(currentTimeMillis(), isNew) instanceof JobRecord.Wait wait) {
-        if (record.after() > currentTimeMillis() + SKEW_MILLIS_MAX) {
-          recipe.warn("is recorded as done until " + Instant.ofEpochMilli(record.after())
-              + ", so a clock is or was wrong. Once it is right, delete the key " + Report.quoted(key), null);
-        }
-        recipe.stop.sleep(Math.min(wait.until() - currentTimeMillis(), SLEEP_MILLIS_MAX) * Clock.MILLISECOND);
-      } else {
-        recipe.withLock(recipe.stop, recipe.name + ".job/run", recipe.options, this::act);
-      }
-    }
-  }
-
-  private void act(Turn turn) throws InterruptedException {
-    var before = read(turn.stopping());
-    var step = before.step(currentTimeMillis(), isNew);
-    if (step instanceof JobRecord.Start start) turn.stopping().sleep(start.pause());
-    if (turn.isStopping()) return;
-    if (step instanceof JobRecord.Store store) write(turn.stopping(), store.next());
-    if (step instanceof JobRecord.Start start) {
-      var record = before.started(start.due(), recipe.options.owner, turn.hold().token(), currentTimeMillis());
-      if (write(turn.stopping(), record) && !turn.isStopping()) attempt(turn, record);
-    }
-  }
-
-  private void attempt(Turn turn, JobRecord record) throws InterruptedException {
-    var run = new JobRun(Instant.ofEpochMilli(record.ofRun("due")), (int) record.ofRun("attempt"));
-    var failure = recipe.call(turn.hold(), false, hold -> {
-      work.run(hold, run);
-      return null;
+  @Override
+  public void run() throws InterruptedException {
+    Offer.serve(recipe, job.fields, "run/to-", (offer, order, unwanted) -> {
+      if (order.revision() == 0 || obey(offer, order)) unwanted.await(LockOptions.FOREVER);
     });
-    if (turn.hold().isLost() || failure != null && turn.isStopping()) return; // An interruption is no failure.
-    if (failure != null) recipe.warn("failed in attempt " + run.attempt() + " for " + run.due(), failure);
-    // The work was done under the hold. That stays true if an outage now ends the hold.
-    write(recipe.stop, record.returned(failure != null, currentTimeMillis()));
   }
 
-  private JobRecord read(Signal signal) throws InterruptedException {
-    var entry = recipe.persistUntil(signal, () -> recipe.client.entry(key));
-    revision = entry.map(Entry::revision).orElse(0L);
-    return entry.map(found -> seen(JobRecord.of(job, found))).orElse(JobRecord.missing(job));
+  /** Returns false if the order is still to be obeyed. Work that has begun outlasts its offer. */
+  private boolean obey(Offer offer, Order order) throws InterruptedException {
+    var run = new JobRun(Instant.ofEpochMilli(order.fields().get("due").getAsLong()), order.fields().get("attempt").getAsInt());
+    hasBegun = false;
+    try (var unwanted = Signal.firstOf(order.outdated(), recipe.stop)) {
+      recipe.withLock(unwanted, Claim.lock(recipe.name, recipe.options), turn -> attempt(offer, turn, run, order.revision()));
+      if (!hasBegun) return false;
+    } catch (RefusedException refusal) {
+      if (hasBegun) throw refusal;
+      end(order.revision(), run, 0, new Ending("failed", refusal));
+    }
+    order.outdated().await(RECORDED_WITHIN);
+    return true;
   }
 
-  private JobRecord seen(JobRecord record) {
-    if (record.hasOwnSchedule()) isNew = false;
-    return record;
+  private void attempt(Offer offer, Turn turn, JobRun run, long given) throws InterruptedException {
+    if (offer.turn.isStopping() || turn.isStopping()) return;
+    hasBegun = true;
+    long token = turn.hold().token();
+    long running = report(given, "running", token, "lock", turn.hold().key());
+    if (running != 0) end(running, run, token, recipe.attempt(offer, turn, hold -> work.run(hold, run)));
   }
 
-  /** Returns false if someone else has changed the record. */
-  private boolean write(Signal signal, JobRecord record) throws InterruptedException {
-    var text = record.json().toString();
-    boolean isWritten = recipe.persist(signal, () -> {
+  private void end(long revision, JobRun run, long token, Ending ending) throws InterruptedException {
+    var title = "attempt " + run.attempt() + " for " + run.due();
+    if (ending.failure() != null) recipe.warn("failed in " + title, ending.failure());
+    if (report(revision, ending.outcome(), token, "error", ending.summary()) == 0 && ending.isSuccess()) {
+      recipe.warn("has succeeded in " + title + ", but that may not count", null);
+    }
+  }
+
+  /** Returns the report's new revision, or 0 if it no longer has the expected one. {@code detail} may be null. */
+  private long report(long expected, String outcome, long token, String field, String detail) throws InterruptedException {
+    var fields = new JsonObject();
+    fields.addProperty("outcome", outcome);
+    fields.addProperty("token", token);
+    var value = Json.with(fields, field, detail).toString().getBytes(UTF_8);
+    var key = recipe.folder + "report";
+    return recipe.persist(recipe.stop, () -> {
       try {
-        revision = recipe.client.putIf(key, text, revision);
-        return true;
-      } catch (ConflictException conflict) {
-        // An attempt that got no answer may have written it.
-        var written = recipe.client.entry(key).filter(found -> found.text().equals(text));
-        written.ifPresent(found -> revision = found.revision());
-        return written.isPresent();
+        return recipe.client.putIf(key, value, expected);
+      } catch (ConflictException conflict) { // A put that got no answer may have written it.
+        return recipe.client.entry(key).filter(found -> Arrays.equals(found.value(), value)).map(Entry::revision).orElse(0L);
       }
     });
-    if (isWritten) seen(record);
-    return isWritten;
   }
 }

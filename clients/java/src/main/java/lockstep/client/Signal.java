@@ -5,24 +5,44 @@ import static java.util.concurrent.TimeUnit.NANOSECONDS;
 import java.util.LinkedHashSet;
 import java.util.List;
 import java.util.Set;
+import java.util.concurrent.CountDownLatch;
+import java.util.stream.Stream;
 
 /** Says once that something should stop. Unlike a future it can forget a listener, so it may last for months. */
-final class Signal {
+final class Signal implements AutoCloseable {
   interface Call<T> {
     T run() throws InterruptedException;
   }
 
   private final Set<Runnable> listeners = new LinkedHashSet<>();
-  private volatile boolean isFired;
+  private final CountDownLatch fired = new CountDownLatch(1);
+  private List<Runnable> links = List.of();
+
+  /** Returns a signal that also fires with any of these, until it is closed. */
+  static Signal firstOf(Signal... others) {
+    var first = new Signal();
+    first.links = Stream.of(others).map(other -> other.listen(first::fire)).toList();
+    return first;
+  }
+
+  @Override
+  public void close() {
+    links.forEach(Runnable::run);
+  }
 
   boolean isFired() {
-    return isFired;
+    return fired.getCount() == 0;
+  }
+
+  /** Returns whether it has fired within this time. */
+  boolean await(long nanos) throws InterruptedException {
+    return fired.await(nanos, NANOSECONDS);
   }
 
   void fire() {
     List<Runnable> all;
     synchronized (this) {
-      isFired = true;
+      fired.countDown();
       all = List.copyOf(listeners);
       listeners.clear();
     }
@@ -33,7 +53,7 @@ final class Signal {
   Runnable listen(Runnable listener) {
     boolean isLate;
     synchronized (this) {
-      isLate = isFired;
+      isLate = isFired();
       if (!isLate) listeners.add(listener);
     }
     if (isLate) listener.run();
@@ -46,7 +66,7 @@ final class Signal {
 
   /** Makes a call that this signal interrupts. */
   <T> T interrupting(Call<T> call) throws InterruptedException {
-    if (isFired) throw new InterruptedException();
+    if (isFired()) throw new InterruptedException();
     var interrupter = new Interrupter();
     var forget = listen(interrupter::interrupt);
     try {
@@ -58,9 +78,6 @@ final class Signal {
   }
 
   void sleep(long nanos) throws InterruptedException {
-    interrupting(() -> {
-      NANOSECONDS.sleep(nanos);
-      return null;
-    });
+    if (await(nanos)) throw new InterruptedException();
   }
 }
