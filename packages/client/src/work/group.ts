@@ -22,7 +22,12 @@ export async function share(
   /** Also of partitions that are no longer wanted, until their work has ended. */
   const tasks = new Map<number, Promise<unknown>>();
 
-  async function serve(partition: number, stop: Signal, offer: KeyHold, report: GroupReport) {
+  async function serve(
+    partition: number,
+    stop: Signal,
+    offer: KeyHold,
+    report: GroupReport,
+  ): Promise<void> {
     for (let failures = 0; ;) {
       const recover = (): void => {
         failures = 0;

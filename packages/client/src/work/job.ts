@@ -47,10 +47,19 @@ export function schedule(
 }
 
 /** Returns whether it has reported an end. */
-async function obey(worker: Worker, offer: KeyHold, order: Order<Run>, work: JobWork) {
+async function obey(
+  worker: Worker,
+  offer: KeyHold,
+  order: Order<Run>,
+  work: JobWork,
+): Promise<boolean> {
   const run = { due: new Date(order.fields!.due), attempt: order.fields!.attempt };
   const what = (): string => `attempt ${run.attempt} for ${run.due.toISOString()}`;
-  async function end(revision: number, token: number, { outcome, result }: Ending) {
+  async function end(
+    revision: number,
+    token: number,
+    { outcome, result }: Ending,
+  ): Promise<boolean> {
     if (outcome === 'failed') worker.warn(`failed in ${what()}`, result);
     const error = outcome === 'failed' ? messageOf(result).slice(0, ERROR_LENGTH_MAX) : undefined;
     const { exitCode, output } = (result as Detailed)?.[RUN_DETAILS] ?? {};
@@ -87,7 +96,11 @@ async function obey(worker: Worker, offer: KeyHold, order: Order<Run>, work: Job
 }
 
 /** Returns the report's new revision, or undefined if the run is no longer this instance's. */
-async function report(worker: Worker, revision: number, fields: object) {
+async function report(
+  worker: Worker,
+  revision: number,
+  fields: object,
+): Promise<number | undefined> {
   const key = Buffer.from(`${worker.name}.job/report`);
   const value = Buffer.from(JSON.stringify(fields));
   const method = key.length + value.length > PIPELINED_BYTES_MAX ? TXN : QUEUE_TXN;

@@ -103,7 +103,7 @@ export class Worker {
     return this.persist(signal, () => this.client.hold(claim, signal, false));
   }
 
-  /** Repeats `request` while the cluster is down or full. It makes one attempt even after `stop`. */
+  /** Repeats `request` while the cluster is down or full. It tries once even after `stop`. */
   async persist<T>(stop: Signal, request: () => Promise<T>): Promise<T> {
     for (let isFirst = true; ; isFirst = false) {
       try {
@@ -126,8 +126,12 @@ export class Worker {
   }
 }
 
-async function checkOffer(context: Context, folder: string, offer: string, signal: Signal) {
-  const { connection } = context;
+async function checkOffer(
+  { connection }: Context,
+  folder: string,
+  offer: string,
+  signal: Signal,
+): Promise<void> {
   // Only a server that has etcd's methods can be said to lack this one.
   if (!connection.isEstablished) await connection.establish(signal);
   const put = { key: Buffer.from(folder), value: Buffer.from(offer) };
