@@ -17,6 +17,15 @@ it.each([0, 1, 2].flatMap((wrong) => [HOUR, -HOUR].map((error) => [wrong, error]
   },
 );
 
+it('ignores two wrong clocks of five, also after two right members have stopped', () => {
+  const clock = new AgreedClock();
+  for (let at = 0; at < 30_000; at += 1000) {
+    for (const peer of [1, 2]) clock.heard(peer, TRUE + at + HOUR, at);
+    if (at === 0) for (const peer of [3, 4]) clock.heard(peer, TRUE, at);
+    expect(clock.read(TRUE + at, at, [1, 2, 3, 4])).toBe(TRUE + at);
+  }
+});
+
 it('waits for a second member, and then for a third if they disagree', () => {
   const clock = new AgreedClock();
   expect(clock.read(TRUE + HOUR, 0, [1, 2])).toBeUndefined();

@@ -5,7 +5,7 @@ import type { MemberId } from '@lockstep/model';
 const TOLERANCE_MS = 2000;
 /** A member that has sent nothing for this long no longer counts. */
 const FRESH_MS = 10_000;
-/** Two members that disagree wait this long for a third. */
+/** Members that disagree wait this long for the others. */
 const PATIENCE_MS = 3000;
 /** A delayed message makes a clock look slow, so the best of the last few counts. */
 const SAMPLES = 3;
@@ -17,9 +17,9 @@ interface Peer {
 }
 
 /**
- * Each member sends its wall time once a second, and the median counts. If only two are up and
- * disagree, the one counts that is nearer to the time that was agreed before. All times other than
- * `wallMs` are from this member's monotonic clock.
+ * Each member sends its wall time once a second, and the median counts. While members are down,
+ * several clocks could be the median of all. If those disagree, the one counts that is nearest to
+ * the time that was agreed before. All times but `wallMs` are from this member's monotonic clock.
  */
 export class AgreedClock {
   readonly #peers = new Map<MemberId, Peer>();
@@ -40,17 +40,19 @@ export class AgreedClock {
       if (peer && at - peer.heardAt < FRESH_MS) offsets.push(Math.max(...peer.offsets));
     }
     offsets.sort((a, b) => a - b);
-    if (offsets.length === 2) this.#agreed = this.#choose(offsets[0]!, offsets[1]!, at);
-    else if (offsets.length > 2 || others.length === 0) {
-      this.#agreed = offsets[(offsets.length - 1) >> 1];
-    }
+    // At most this many clocks are wrong, so a right one is among these.
+    const wrongMax = (others.length + 1) >> 1;
+    const candidates = offsets.slice(Math.max(0, offsets.length - 1 - wrongMax), wrongMax + 1);
+    if (offsets.length > wrongMax) this.#agreed = this.#choose(candidates, at);
     return this.#agreed === undefined ? undefined : Math.floor(at + this.#agreed + 1e-3);
   }
 
-  #choose(early: number, late: number, at: number): number | undefined {
-    const agreed = this.#agreed;
-    if (late - early < TOLERANCE_MS) return early;
-    if (agreed !== undefined) return agreed - early > late - agreed ? late : early;
+  #choose(candidates: readonly number[], at: number): number | undefined {
+    const [agreed, early] = [this.#agreed, candidates[0]!];
+    if (candidates.at(-1)! - early < TOLERANCE_MS) return early;
+    if (agreed !== undefined) {
+      return candidates.reduce((a, b) => (Math.abs(b - agreed) < Math.abs(a - agreed) ? b : a));
+    }
     this.#disputedSince ??= at;
     return at - this.#disputedSince < PATIENCE_MS ? undefined : early;
   }
