@@ -344,6 +344,15 @@ describe("other programs' keys", () => {
     expect(queue()).toEqual(['1f-2']);
   });
 
+  it('loses no time after a library of 0.11.0 has changed the schedule', () => {
+    join('a', { every: DAY }).die();
+    const schedule = `every ${HOUR} ms`;
+    world.put('report.job/record', { ...record(), schedule, next: START + HOUR });
+    join('b');
+    world.pass(3 * HOUR);
+    expect(hours()).toEqual([1, 2, 3]);
+  });
+
   it('refuses a wrong offer, and a record that it does not understand', () => {
     expect(join('a', { evry: HOUR }).order().refused).toMatch(/one of every, .* not "evry"/);
     world.put('report.job/record', '{"after":"yesterday"}');

@@ -92,11 +92,14 @@ export function jobRecordOf(bytes: Uint8Array): JobRecord | undefined {
   const run = runOf(unfinished);
   if (typeof schedule !== 'string' || !isCount(after) || !isCount(next)) return undefined;
   if (unfinished && !run) return undefined;
-  const [reading, last, gap] = [countOf(fields.reading), runOf(fields.last), gapOf(fields.gap)];
+  // A library of 0.11.0 changes `next`, and leaves the reading of an earlier one.
+  const reading = fields.readingOf === next ? countOf(fields.reading) : undefined;
+  const [last, gap] = [runOf(fields.last), gapOf(fields.gap)];
   return { schedule, after, next, reading, run, last, gap };
 }
 
 /** A library of 0.11.0 would set `after` back to a manual run's time, so it must not see that run. */
 export function jobRecordFields({ run, ...rest }: JobRecord): object {
-  return run?.isManual ? { ...rest, manualRun: run } : { ...rest, run };
+  const fields = { ...rest, readingOf: rest.next };
+  return run?.isManual ? { ...fields, manualRun: run } : { ...fields, run };
 }
