@@ -278,6 +278,18 @@ describe('an operator', () => {
     expect(hours()).toEqual([3.5, 3, 4]);
   });
 
+  it('runs a request while a failed run waits for the end of a pause, and retries that later', () => {
+    const instance = Object.assign(join('a'), { ending: 'failed' });
+    world.pass(HOUR);
+    instance.ending = 'succeeded';
+    world.control('report', { paused, requests: [{ due: START }] });
+    world.pass(MINUTE);
+    expect(hours()).toEqual([1, 0]);
+    world.control('report', { paused: undefined });
+    world.settle();
+    expect(runs.slice(2)).toEqual([{ hour: 1, attempt: 2, by: 'a' }]);
+  });
+
   it('makes up for paused times, which then do not run again', () => {
     join('a', { ...HOURLY, missed: 'all' });
     world.control('report', { paused });

@@ -50,6 +50,8 @@ export interface JobRecord {
   /** The run that is not finished, and the one that finished last. */
   readonly run?: Run | undefined;
   readonly last?: Run | undefined;
+  /** Another unfinished run, which waits for `run`. One of the two is manual. */
+  readonly waiting?: Run | undefined;
   readonly gap?: Gap | undefined;
 }
 
@@ -88,18 +90,20 @@ export function gapOf(fields: unknown): Gap | undefined {
 export function jobRecordOf(bytes: Uint8Array): JobRecord | undefined {
   const fields = parse(bytes) ?? {};
   const { schedule, after, next } = fields;
-  const unfinished = fields.run ?? fields.manualRun;
-  const run = runOf(unfinished);
+  const [scheduled, manual] = [runOf(fields.run), runOf(fields.manualRun)];
   if (typeof schedule !== 'string' || !isCount(after) || !isCount(next)) return undefined;
-  if (unfinished && !run) return undefined;
+  if ((fields.run && !scheduled) || (fields.manualRun && !manual)) return undefined;
+  // Only a library of 0.11.0 begins a scheduled run before a manual one is finished.
+  const isFirst = manual === undefined || scheduled?.outcome === 'running';
+  const [run, waiting] = isFirst ? [scheduled, manual] : [manual, scheduled];
   // A library of 0.11.0 changes `next`, and leaves the reading of an earlier one.
   const reading = fields.readingOf === next ? countOf(fields.reading) : undefined;
   const [last, gap] = [runOf(fields.last), gapOf(fields.gap)];
-  return { schedule, after, next, reading, run, last, gap };
+  return { schedule, after, next, reading, run, waiting, last, gap };
 }
 
 /** A library of 0.11.0 would set `after` back to a manual run's time, so it must not see that run. */
-export function jobRecordFields({ run, ...rest }: JobRecord): object {
-  const fields = { ...rest, readingOf: rest.next };
-  return run?.isManual ? { ...fields, manualRun: run } : { ...fields, run };
+export function jobRecordFields({ run, waiting, ...rest }: JobRecord): object {
+  const [scheduled, manualRun] = run?.isManual ? [waiting, run] : [run, waiting];
+  return { ...rest, readingOf: rest.next, run: scheduled, manualRun };
 }

@@ -69,9 +69,10 @@ export function readReport(draft: Draft): void {
 }
 
 export function cancelRun(draft: Draft): void {
-  const { run } = draft.record;
+  const { run, waiting } = draft.record;
   const { cancel } = draft.control;
   draft.control = { ...draft.control, cancel: undefined };
+  if (waiting && waiting.due === cancel) draft.record = { ...draft.record, waiting: undefined };
   if (run === undefined || run.due !== cancel) return;
   useTime(draft, run);
   if (run.outcome === 'running') end(draft, 'cancelled');

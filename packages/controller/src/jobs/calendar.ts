@@ -16,15 +16,17 @@ export function adoptSchedule(draft: Draft, schedule: Schedule): void {
 }
 
 /** The times of a restored job that may have run after the backup was made. */
-export function gapAfterRestore({ run, next, gap }: JobRecord, wall: number): Gap | undefined {
-  const first = run && !run.isManual ? Math.min(run.due, next) : next;
+export function gapAfterRestore(record: JobRecord, wall: number): Gap | undefined {
+  const { run, waiting, next, gap } = record;
+  const first = Math.min((run?.isManual ? waiting : run)?.due ?? next, next);
   return first > wall ? gap : { from: Math.min(first, gap?.from ?? first), to: wall };
 }
 
 export function skipRestoredTimes(draft: Draft): void {
   const { record, now } = draft;
   const schedule = storedSchedule(record.schedule);
-  draft.record = { ...record, run: undefined, gap: gapAfterRestore(record, now.wall) };
+  const gap = gapAfterRestore(record, now.wall);
+  draft.record = { ...record, run: undefined, waiting: undefined, gap };
   draft.control = { paused: draft.control.paused, requests: [] };
   withdraw(draft);
   if (record.next > now.wall) return;

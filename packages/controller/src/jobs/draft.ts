@@ -31,8 +31,10 @@ export interface Draft {
   wake: { wall?: number; steady?: number };
 }
 
+/** Undefined makes room for the waiting run. */
 export function changeRun(draft: Draft, run: Run | undefined): void {
-  draft.record = { ...draft.record, run };
+  const { record } = draft;
+  draft.record = run ? { ...record, run } : { ...record, run: record.waiting, waiting: undefined };
 }
 
 /** Takes the run back from its instance. */
@@ -44,7 +46,8 @@ export function withdraw(draft: Draft): void {
 export function finish(draft: Draft, run: Run, outcome: Run['outcome']): void {
   const { instance, since, reading, attempts, timeLimit, ...kept } = run;
   const last = { ...kept, outcome, endedAt: run.endedAt ?? draft.now.wall };
-  draft.record = { ...draft.record, run: undefined, last };
+  draft.record = { ...draft.record, last };
+  changeRun(draft, undefined);
   withdraw(draft);
 }
 

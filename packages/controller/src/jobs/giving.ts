@@ -58,6 +58,11 @@ function newRun({ time: due, reading }: Due, isManual?: true): Run {
   };
 }
 
+function requestedRun(draft: Draft, schedule: Schedule): Run | undefined {
+  const time = takeRequest(draft, schedule);
+  return time === undefined ? undefined : newRun({ time, reading: schedule.readingAt(time) }, true);
+}
+
 /** Requests and due times take turns, so that neither can keep the other waiting. */
 function firstRun(draft: Draft, schedule: Schedule): Run | undefined {
   let due = draft.control.paused ? undefined : scheduledTime(draft, schedule);
@@ -66,9 +71,7 @@ function firstRun(draft: Draft, schedule: Schedule): Run | undefined {
     due = undefined;
   }
   if (due && draft.record.last?.isManual) return newRun(due);
-  const time = takeRequest(draft, schedule);
-  if (time !== undefined) return newRun({ time, reading: schedule.readingAt(time) }, true);
-  return due && newRun(due);
+  return requestedRun(draft, schedule) ?? (due && newRun(due));
 }
 
 function isReadyAgain(draft: Draft, run: Run): boolean {
@@ -89,9 +92,15 @@ export function giveRun(draft: Draft, schedule: Schedule, shunned: string | unde
   if (idle.length === 0) return;
   if (run && run.attempt - run.failures - run.stops >= LOSSES_MAX) {
     finish(draft, run, 'abandoned');
-    run = undefined;
+    return;
   }
-  if (run && !isReadyAgain(draft, run)) return;
+  if (run && !isReadyAgain(draft, run)) {
+    // A request waits neither for a back-off nor for the end of a pause.
+    const request = run.isManual || draft.record.waiting ? undefined : requestedRun(draft, schedule);
+    if (request === undefined) return;
+    draft.record = { ...draft.record, waiting: run };
+    run = request;
+  }
   run ??= firstRun(draft, schedule);
   if (run === undefined) {
     if (!draft.control.paused) draft.wake.wall = draft.record.next;
