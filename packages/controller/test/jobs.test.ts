@@ -209,6 +209,15 @@ describe('attempts', () => {
     expect([first.order(), first.end('succeeded')]).toEqual([undefined, false]);
   });
 
+  it('gives a run again to a lone instance that has let go without a report', () => {
+    const instance = hanging('a');
+    world.pass(HOUR);
+    // It has lost the answer to its first report, and takes the run for another's.
+    instance.end('running');
+    world.pass(MINUTE);
+    expect(runs.at(-1)).toEqual({ hour: 1, attempt: 2, by: 'a' });
+  });
+
   it('passes over an instance that does not begin, which is no attempt', () => {
     join('frozen').isFrozen = true;
     world.pass(HOUR);

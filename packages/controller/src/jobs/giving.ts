@@ -10,6 +10,8 @@ const LOSSES_MAX = 10;
 const BACKOFF_MS_MAX = 600_000;
 /** An instance has this long to begin, and a millisecond more for each run that is under way. */
 const PATIENCE_MS = 2000;
+/** An instance that has lost its hold gets no order for this long, unless it reports the end. */
+const LAST_REPORT_MS = 10_000;
 
 /** Whether the instance may be waiting for the job's lock, which any other would have to do too. */
 function isLockInUse({ keys, folder }: Draft): boolean {
@@ -87,7 +89,8 @@ export function giveRun(draft: Draft, schedule: Schedule, shunned: string | unde
   let { run } = draft.record;
   if (run?.outcome === 'given' || run?.outcome === 'running') return;
   // That instance has lost its hold, and its work goes on. It may still report a success.
-  const busy = draft.report && run?.instance;
+  const isBusy = draft.report && run && !hasReached(draft, (run.since ?? 0) + LAST_REPORT_MS);
+  const busy = isBusy ? run!.instance : undefined;
   const idle = draft.available.filter(({ id }) => id !== busy);
   if (idle.length === 0) return;
   if (run && run.attempt - run.failures - run.stops >= LOSSES_MAX) {
