@@ -365,6 +365,25 @@ describe("other programs' keys", () => {
     expect(queue()).toEqual(['1f-2']);
   });
 
+  it.each([true, false])('keeps a library of 0.11.0 behind cancelled work: %s', (isWaiting) => {
+    const instance = hanging('a');
+    const ask = () => world.put('report.job/run/1f-1', 'old:1', world.grant());
+    const first = () =>
+      world.under('report.job/run/').sort((a, b) => a.createRevision - b.createRevision)[0]!.key;
+    world.pass(HOUR);
+    const given = instance.order();
+    if (isWaiting) ask();
+    world.control('report', { cancel: START + HOUR });
+    world.settle();
+    if (!isWaiting) ask();
+    world.pass(MINUTE);
+    expect(instance.order()).not.toEqual(given);
+    expect(first()).toMatch(/run\/to-/);
+    instance.end('stopped');
+    world.settle();
+    expect(first()).toBe('report.job/run/1f-1');
+  });
+
   it('loses no time after a library of 0.11.0 has changed the schedule', () => {
     join('a', { every: DAY }).die();
     const schedule = `every ${HOUR} ms`;

@@ -145,7 +145,7 @@ export function offersIn<Terms>(
   return offers;
 }
 
-const ORDER_FIELDS = ['due,attempt', 'partitions,ask', 'refused'];
+const ORDER_FIELDS = ['due,attempt', 'due,attempt,ends', 'partitions,ask', 'refused'];
 
 /** Leaves out any key that only has the name of an order. */
 export const deleteOrders = (orders: readonly Stored[]): Write[] =>

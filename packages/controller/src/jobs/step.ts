@@ -14,6 +14,7 @@ import { adoptSchedule, resetJob, skipRestoredTimes } from './calendar.ts';
 import type { Draft } from './draft.ts';
 import type { Fleet } from './fleet.ts';
 import { giveRun, reviewOrder } from './giving.ts';
+import { type Stopping, stoppingWork } from './stopping.ts';
 
 export interface JobStep extends Step {
   /** Step again when this key changes. */
@@ -33,12 +34,14 @@ function orderWrites(
   folder: Folder,
   orders: readonly Stored[],
   refused: readonly Refused[],
+  stopping?: Stopping,
   kept?: string,
 ): Write[] {
   const keyOf = (id: string): ByteString => folder + PART.jobOrders + id;
   const wanted = new Set([...refused.map(({ id }) => keyOf(id)), kept && keyOf(kept)]);
   return [
-    ...deleteOrders(orders.filter(({ key }) => !wanted.has(key))),
+    ...deleteOrders(orders.filter(({ key }) => !wanted.has(key) && key !== stopping?.key)),
+    ...(stopping?.writes ?? []),
     ...refused.flatMap(({ id, refused, stored }) =>
       update(keyOf(id), keys.get(keyOf(id)), { refused }, stored.lease),
     ),
@@ -107,9 +110,12 @@ export function stepJob(
   const hasRival = queue.length > orders.length;
   const isRivalsRun = instance === undefined && hasRival;
   if (!isRestored && instance === undefined && !asked && (hasRival || schedule === undefined)) {
-    return stepOf(orderWrites(keys, folder, orders, invalid));
+    const stopping = stoppingWork(keys, folder, orders, hasRival);
+    const writes = orderWrites(keys, folder, orders, invalid, stopping);
+    return { ...stepOf(writes, stopping && [folder + PART.queue]), lock: stopping?.lock };
   }
 
+  const working = draft.report?.outcome === 'running' ? draft.report.lock : undefined;
   readReport(draft);
   if (isRestored) skipRestoredTimes(draft);
   if (!isRivalsRun) {
@@ -117,13 +123,15 @@ export function stepJob(
     cancelRun(draft);
     superviseAttempt(draft);
   }
+  const withdrawn = ordered && working && !draft.order ? { order: ordered, lock: working } : undefined;
+  const stopping = stoppingWork(keys, folder, orders, hasRival, withdrawn);
   if (schedule && !hasRival) adoptSchedule(draft, schedule);
   const shunned = reviewOrder(draft, schedule);
   if (schedule && !hasRival) giveRun(draft, schedule, shunned);
 
-  const { record, order, ended, wake, lock } = draft;
+  const { record, order, ended, wake, lock = stopping?.lock } = draft;
   const { run } = record;
-  const writes = orderWrites(keys, folder, orders, invalid, order && run?.instance);
+  const writes = orderWrites(keys, folder, orders, invalid, stopping, order && run?.instance);
   if (hasRival && ordered && report) {
     const rivals = queue.filter((one) => !orders.includes(one));
     writes.push(
@@ -141,7 +149,7 @@ export function stepJob(
   if (order) fleet.note(folder, run!.owner);
   if (typeof order !== 'object') {
     if (report && !draft.report) writes.push({ key: reportKey, text: undefined });
-    return { ...stepOf(writes), wake, lock };
+    return { ...stepOf(writes, stopping && [folder + PART.queue]), wake, lock };
   }
   // Both keys get one revision, which the instance then expects of the report.
   const given = { due: run!.due, attempt: run!.attempt + 1 };
