@@ -104,6 +104,8 @@ export interface Replica {
   /** As in `status`, for checks that run several times a second. */
   readonly stalledMs: number;
   readonly diskFull: boolean;
+  /** At the leader, the time that an entry would get now. Elsewhere, that of the applied state. */
+  readonly clusterTime: number;
 
   /** Transfers leadership to `target`, or to the most caught-up voter. */
   transferLeadership(

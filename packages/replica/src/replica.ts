@@ -341,6 +341,12 @@ class Member implements MemberReplica {
     return this.#parts.progress.stalledMs(this.#parts.machine);
   }
 
+  get clusterTime(): number {
+    const { engine, clusterClock, options } = this.#parts;
+    if (engine.role !== 'leader') return this.state.time;
+    return clusterClock.at(options.clock.monotonicMs());
+  }
+
   get diskFull(): boolean {
     return this.#parts.trust.outOfSpace;
   }

@@ -27,6 +27,11 @@ export class ClusterClock {
     if (running) this.#nowMs += Math.min(Math.max(0, elapsedMs), this.#stepMsMax);
   }
 
+  /** What `now` becomes if an iteration with a live quorum begins at this time. */
+  at(monotonicMs: number): ClusterTimeMs {
+    return Math.floor(this.#nowMs + Math.min(monotonicMs - this.#lastMonotonicMs, this.#stepMsMax));
+  }
+
   /** Whole milliseconds, never decreasing within a term. */
   get now(): ClusterTimeMs {
     return Math.floor(this.#nowMs);

@@ -143,6 +143,10 @@ class LocalMember implements LocalReplica, ApplySink {
     this.step();
   }
 
+  get clusterTime(): number {
+    return this.#times().clusterMs;
+  }
+
   submit(command: Uint8Array, waiter?: CommandWaiter): Sequence {
     if (this.#closed) return this.#refuse(waiter, new LockstepError('STOPPING'));
     if (this.#pending.count >= LIMITS.memberCommandsPendingMax) {

@@ -60,6 +60,9 @@ export class WatchedReplica implements Replica {
   get stalledMs(): number {
     return this.#replica.stalledMs;
   }
+  get clusterTime(): number {
+    return this.#replica.clusterTime;
+  }
   get diskFull(): boolean {
     return this.#replica.diskFull;
   }
