@@ -190,7 +190,7 @@ describe('one bad instance', () => {
       bad.crash();
       [bad, startedAt] = [join(24, terms), world.now.steady];
     }
-    pass(2 * (lifeMs + TTL) + 5 * SECOND, supervise);
+    pass(lifeMs + 2 * TTL + SECOND, supervise);
     expect(leastServed(healthy, Math.min(40 * lifeMs, 2 * MINUTE), supervise)).toBe(24);
   });
 

@@ -1,4 +1,5 @@
 // Decides which instances take part in a group's plan, and what each may get.
+import { probe } from '@lockstep/model';
 import type { Standings } from '../formats/standings.ts';
 import { divide, type Taker } from './shares.ts';
 import { capOf, hopelessAt, type Instance, isHealthy, MEMORY_MS, type Moment } from './trust.ts';
@@ -28,6 +29,7 @@ function fillSeats(
     const heir = workers.find(
       ({ offer, standing }) => offer.instance === name && standing.level >= levelMin,
     );
+    if (heir) probe('named instance returns');
     if (heir || at.hasReached(leftAt + MEMORY_MS)) seats.delete(name);
     for (const partition of partitions.filter((one) => one < holders.length)) {
       if (heir) holders[partition] = heir;
@@ -68,6 +70,7 @@ export function replan(
     if (holder && (!isBarred || hopeless.has(partition))) holder.share.push(partition);
     else if (holder || !reserved.has(partition)) free.push(partition);
     if (holder && (isAllSick || (isBarred && holder.report.failures.has(partition)))) {
+      probe('failing partition stays');
       pinned.add(partition);
     }
   }
@@ -78,11 +81,13 @@ export function replan(
   const takers = new Map<Instance, Taker>();
   for (const worker of workers) {
     const { share, standing, offer } = worker;
-    const room = standing.level === top || standing.strikes > 0 ? 0 : fair - share.length;
+    const lost = standing.barred.length;
+    const room = standing.level === top || standing.strikes + lost > 0 ? 0 : fair - share.length;
     const inherited = Math.max(0, Math.min(inheritance, room));
     inheritance -= inherited;
     const earned = standing.level === top ? Infinity : capOf(standing.level, partitions, fair);
-    const cap = Math.max(earned, share.length + inherited);
+    // What has failed at a new instance is not replaced, or it would go through all partitions.
+    const cap = Math.max(earned - lost, share.length + inherited);
     if (cap === 0) continue;
     takers.set(worker, { share, cap, barred: barred.get(worker)!, extras: extrasOf(offer.owner) });
   }

@@ -22,7 +22,15 @@ import { standingsFields, standingsOf } from '../formats/standings.ts';
 import type { Keys, Step, Stored, Write } from '../store.ts';
 import { replan } from './planning.ts';
 import type { Remainders } from './remainders.ts';
-import { climb, depart, type Instance, judgeWork, MEMORY_MS, newStanding } from './trust.ts';
+import {
+  climb,
+  depart,
+  distrustAfter,
+  type Instance,
+  judgeWork,
+  MEMORY_MS,
+  newStanding,
+} from './trust.ts';
 
 /** How often a new number of partitions looks whether the work on the old ones has ended. */
 const RECOUNT_MS = 100;
@@ -109,16 +117,19 @@ export function stepGroup(
   const shareOf = (id: string): number[] => [...((!isRecounted && plan?.shares.get(id)) || [])];
   const ids = new Set(members.map(({ id }) => id));
   if (standings.warmUp && now >= standings.warmUp.until) standings.warmUp = undefined;
-  for (const [id, standing] of standings.instances) {
-    if (ids.has(id)) continue;
+  const gone = [...standings.instances].filter(([id]) => !ids.has(id));
+  for (const [id, standing] of gone) {
     standings.instances.delete(id);
     depart(standings, standing, shareOf(id), expired?.has(id) === true, now);
   }
+  const distrusted = gone.flatMap(([id, dead]) =>
+    expired?.has(id) ? distrustAfter(standings, dead, now) : [],
+  );
   for (const { key } of keys.under(ofReports)) {
     if (!ids.has(idAfter(ofReports, key))) writes.push({ key, text: undefined });
   }
   const instances = members.map((offer): Instance => {
-    const share = shareOf(offer.id);
+    const share = distrusted.includes(offer.id) ? [] : shareOf(offer.id);
     const standing = standings.instances.get(offer.id) ?? newStanding(offer, share.length > 0, now);
     standings.instances.set(offer.id, standing);
     const isDrained = drains.some((drain) => isDrainedBy(drain, folder, offer));

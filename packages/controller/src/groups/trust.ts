@@ -1,4 +1,5 @@
 // How an instance earns its share, and loses it. docs/internals/controller.md has an example.
+import { probe } from '@lockstep/model';
 import type { GroupReport } from '../formats/group-plan.ts';
 import type { GroupTerms, Offer } from '../formats/offers.ts';
 import { PROVEN, type Standing, type Standings } from '../formats/standings.ts';
@@ -58,6 +59,21 @@ function raiseWarmUp(standings: Standings, ms: number, now: number): void {
   standings.warmUp = { ms: Math.max(ms, standings.warmUp?.ms ?? 0), until: now + MEMORY_MS };
 }
 
+/**
+ * The instances that have joined since an early death may be its restarts. If an older one can do
+ * their work, they begin again, with the warm-up. Returns their ids.
+ */
+export function distrustAfter({ instances }: Standings, dead: Standing, now: number): string[] {
+  const diedAt = Math.max(dead.joinedAt + LEVEL_MS, now - dead.ttl - LEVEL_MS);
+  const later = [...instances].filter(([, { joinedAt }]) => joinedAt > diedAt);
+  if (now - dead.joinedAt > EARLY_MS || later.length === instances.size) return [];
+  for (const [, standing] of later) {
+    probe('restart loses its share');
+    if (!standing.isSilent) [standing.level, standing.askedAt] = [0, undefined];
+  }
+  return later.map(([id]) => id);
+}
+
 /** Notes that an instance has gone, and keeps the share of a named one for its return. */
 export function depart(
   standings: Standings,
@@ -87,6 +103,7 @@ export function climb(
   if (standing.askedAt !== undefined) {
     if (offer.reports && report.answer !== standing.ask) {
       if (standing.isSilent || !at.hasReached(standing.askedAt + ANSWER_MS)) return;
+      probe('instance is silent');
       standing.isSilent = true;
       raiseWarmUp(standings, 2 * (standing.askedAt - standing.joinedAt) + LEVEL_MS, now);
       return;
@@ -124,7 +141,11 @@ function blame({ standing, report, share }: Instance, hopeless: Set<number>, now
   if (failed.length === 0) return;
   const barred = [...new Set([...standing.barred, ...failed])];
   standing.barred = barred.slice(0, BARRED_MAX);
-  if (barred.length <= BARRED_MAX && !tried.every((one) => failures.has(one))) return;
+  // Each partition that leaves is replaced, so failures that come one by one never cover a share.
+  const isMany =
+    barred.filter((one) => !hopeless.has(one)).length > Math.min(share.length, BARRED_MAX - 1);
+  if (!isMany && !tried.every((one) => failures.has(one))) return;
+  probe('instance is sick');
   standing.sickUntil = now + Math.min(SICK_MS * 2 ** Math.min(standing.strikes, 10), MEMORY_MS);
   standing.strikes += 1;
 }
