@@ -1,4 +1,5 @@
 // Follows the run that an instance was given, from its start to its end.
+import { probe } from '@lockstep/model';
 import type { Attempt } from '../formats/job-history.ts';
 import type { Run } from '../formats/job-record.ts';
 import type { JobReport } from '../formats/job-report.ts';
@@ -64,6 +65,7 @@ export function readReport(draft: Draft): void {
   if (report === undefined || report.outcome === 'given') return;
   if (run.outcome === 'given') begin(draft, run, report);
   if (report.outcome === 'running') return;
+  if (run.outcome === 'interrupted') probe('end reported after a loss');
   end(draft, report.outcome, report);
   draft.report = undefined;
 }
@@ -88,6 +90,7 @@ export function superviseAttempt(draft: Draft): void {
   const isHeld = lock !== undefined && keys.get(lock)?.createRevision === run.token;
   if (!isHeld || draft.order === undefined) end(draft, 'lost');
   else if (run.timeLimit && hasReached(draft, (run.since ?? 0) + run.timeLimit)) {
+    probe('time limit reached');
     end(draft, 'failed', { error: `it ran for longer than its time limit of ${run.timeLimit} ms` });
     draft.report = undefined;
   } else draft.lock = lock;

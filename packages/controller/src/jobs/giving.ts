@@ -1,4 +1,5 @@
 // Gives a run to an instance, and takes it back from one that does not begin.
+import { probe } from '@lockstep/model';
 import type { Run } from '../formats/job-record.ts';
 import { nameOf } from '../formats/keys.ts';
 import type { Due, Schedule } from '../time/schedule.ts';
@@ -40,6 +41,7 @@ function mayKeepOrder(draft: Draft, run: Run, schedule: Schedule | undefined): b
 export function reviewOrder(draft: Draft, schedule: Schedule | undefined): string | undefined {
   const { run } = draft.record;
   if (run?.outcome !== 'given' || mayKeepOrder(draft, run, schedule)) return undefined;
+  probe('order taken back');
   const isFirst = run.attempt === 0 && !run.isManual;
   changeRun(draft, isFirst ? undefined : { ...run, outcome: 'interrupted' });
   withdraw(draft);
@@ -94,13 +96,16 @@ export function giveRun(draft: Draft, schedule: Schedule, shunned: string | unde
   const idle = draft.available.filter(({ id }) => id !== busy);
   if (idle.length === 0) return;
   if (run && run.attempt - run.failures - run.stops >= LOSSES_MAX) {
+    probe('run abandoned');
     finish(draft, run, 'abandoned');
     return;
   }
   if (run && !isReadyAgain(draft, run)) {
     // A request waits neither for a back-off nor for the end of a pause.
-    const request = run.isManual || draft.record.waiting ? undefined : requestedRun(draft, schedule);
+    const request =
+      run.isManual || draft.record.waiting ? undefined : requestedRun(draft, schedule);
     if (request === undefined) return;
+    probe('request goes before a waiting run');
     draft.record = { ...draft.record, waiting: run };
     run = request;
   }

@@ -123,7 +123,8 @@ export function stepJob(
     cancelRun(draft);
     superviseAttempt(draft);
   }
-  const withdrawn = ordered && working && !draft.order ? { order: ordered, lock: working } : undefined;
+  const withdrawn =
+    ordered && working && !draft.order ? { order: ordered, lock: working } : undefined;
   const stopping = stoppingWork(keys, folder, orders, hasRival, withdrawn);
   if (schedule && !hasRival) adoptSchedule(draft, schedule);
   const shunned = reviewOrder(draft, schedule);

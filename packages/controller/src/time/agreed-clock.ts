@@ -1,5 +1,5 @@
 // The wall time that the members agree on, so that one wrong clock moves no due time.
-import type { MemberId } from '@lockstep/model';
+import { type MemberId, probe } from '@lockstep/model';
 
 /** Two clocks that differ by less agree. */
 const TOLERANCE_MS = 2000;
@@ -50,6 +50,7 @@ export class AgreedClock {
   #choose(candidates: readonly number[], at: number): number | undefined {
     const [agreed, early] = [this.#agreed, candidates[0]!];
     if (candidates.at(-1)! - early < TOLERANCE_MS) return early;
+    probe('wall clocks disagree');
     if (agreed !== undefined) {
       return candidates.reduce((a, b) => (Math.abs(b - agreed) < Math.abs(a - agreed) ? b : a));
     }
