@@ -121,7 +121,7 @@ describe('due times', () => {
   it('runs a night once, although the last leader had other zone data', () => {
     // Almaty is at UTC+5. That leader took it for UTC+6, so its 02:30 is 01:30 here.
     const next = START + 20.5 * HOUR;
-    const stored = { after: START, next, reading: next + 6 * HOUR, readingOf: next };
+    const stored = { after: START, next, reading: next + 6 * HOUR };
     world.put('report.job/record', { schedule: '30 2 * * * Asia/Almaty', ...stored });
     join('a', { cron: '30 2 * * *', timeZone: 'Asia/Almaty' });
     world.pass(2 * DAY);

@@ -96,8 +96,9 @@ export function jobRecordOf(bytes: Uint8Array): JobRecord | undefined {
   // Only a library of 0.11.0 begins a scheduled run before a manual one is finished.
   const isFirst = manual === undefined || scheduled?.outcome === 'running';
   const [run, waiting] = isFirst ? [scheduled, manual] : [manual, scheduled];
-  // A library of 0.11.0 changes `next`, and leaves the reading of an earlier one.
-  const reading = fields.readingOf === next ? countOf(fields.reading) : undefined;
+  // A library of 0.11.0 changes `next`, and leaves the old reading. 0 delays no due time.
+  const isStale = fields.reading !== undefined && (fields.readingOf ?? next) !== next;
+  const reading = isStale ? 0 : countOf(fields.reading);
   const [last, gap] = [runOf(fields.last), gapOf(fields.gap)];
   return { schedule, after, next, reading, run, waiting, last, gap };
 }
