@@ -6,6 +6,8 @@ export const PLAIN = { peer: 6, etcd: 7, zookeeper: 8, redis: 9, consul: 10, adm
 export const OLD_REDIS = 12;
 export const SPARE = 13;
 export const ADMIN = 'lockstep-cluster/admin/run';
+/** A job that is recorded ahead. */
+const JOB = { schedule: 'every 86400000 ms', after: 7e12, next: 7e12 + 1 };
 
 /** Without `run`, `lockstep` reaches a member that has neither TLS nor tenants. */
 export const TYPED = ({ at, port }: Terminal): string[] => [
@@ -32,6 +34,18 @@ export const TYPED = ({ at, port }: Terminal): string[] => [
   'lockstep history',
   'lockstep jobs',
   'lockstep groups',
+  `lockstep put report.job/record '${JSON.stringify(JOB)}'`,
+  'lockstep jobs show report',
+  'lockstep jobs reset report',
+  'lockstep jobs pause report',
+  'lockstep jobs resume report',
+  'lockstep jobs run report --due 2026-03-01T00:00:00Z',
+  'lockstep jobs run report --from 2026-03-01T00:00:00Z --to 2026-03-02T00:00:00Z',
+  'lockstep jobs stop report',
+  'lockstep inspect report',
+  'lockstep groups orders',
+  'lockstep drain web-1 --prefix pay/',
+  'lockstep undrain web-1 --prefix pay/',
   'lockstep track secrets/',
   'lockstep put secrets/a leaked',
   'lockstep erase secrets/ --yes',

@@ -144,8 +144,10 @@ export async function actOnDrain(source: WorkSource, call: ApiCall): Promise<Act
     await writeAudited(source, call, { action, subject }, write);
   }
   if (!isDrain) return { message: `${shown} gets work again.` };
-  const prefix = call.body.prefix ? ['--prefix', named(keyText(drains[0]!.prefix))] : [];
-  const undo = commandLine`lockstep undrain ${named(spellingOf(who))} ${prefix}`;
+  const word = named(spellingOf(who));
+  const undo = call.body.prefix
+    ? commandLine`lockstep undrain ${word} --prefix ${named(keyText(drains[0]!.prefix))}`
+    : commandLine`lockstep undrain ${word}`;
   return {
     message: `${shown} gets no more work until \`${undo}\`.`,
     warning: await warningOf(source, call, drains),

@@ -19,11 +19,11 @@ import {
   standingsOf,
 } from '@lockstep/controller';
 import type { Sliced } from '@lockstep/model';
+import type { LiveRecord } from '@lockstep/state-machine';
 import type { InstanceState } from './api.ts';
-import { ownerIn } from './job-facts.ts';
 import { cached, type WorkSource } from './source.ts';
 
-const KEYS_PER_STEP = 200;
+const KEYS_PER_STEP = 100;
 
 export interface Member {
   readonly offer: Offer<GroupTerms>;
@@ -85,21 +85,13 @@ export function instanceStateOf(
   return share.length > 0 ? 'serving' : 'stand-by';
 }
 
-export interface Holding {
-  readonly owner: string;
-  readonly token: number;
-  /** The handle of its lease. */
-  readonly lease: number;
-}
-
 /** The oldest key of each partition's lock. Its cost follows the keys, and not the partitions. */
 export function* holdingsOf(
   { replica, store }: WorkSource,
   { folder, partitions }: GroupFacts,
-): Sliced<Map<number, Holding>> {
+): Sliced<Map<number, LiveRecord>> {
   const prefix = partitionsPrefix(nameOf(folder));
-  const holdings = new Map<number, Holding>();
-  const owners = new Map<string, string>();
+  const holdings = new Map<number, LiveRecord>();
   for (let from = prefix, left = 0; left === 0; yield) {
     left = KEYS_PER_STEP;
     let last = from;
@@ -107,12 +99,9 @@ export function* holdingsOf(
       if (!key.startsWith(prefix)) return false;
       last = key;
       const partition = Number(/^(0|[1-9]\d*)\/[^/]+$/.exec(key.slice(prefix.length))?.[1]);
-      const { lease, createRevision: token } = record;
-      const isOldest = token < (holdings.get(partition)?.token ?? Infinity);
-      if (lease !== 0 && partition < partitions && isOldest) {
-        const owner = ownerIn(store.contentOf!(record).value);
-        holdings.set(partition, { owner: owners.getOrInsert(owner, owner), token, lease });
-      }
+      const oldest = holdings.get(partition)?.createRevision ?? Infinity;
+      const isOldest = record.createRevision < oldest;
+      if (record.lease !== 0 && partition < partitions && isOldest) holdings.set(partition, record);
       return --left > 0;
     });
     from = `${last}\0`;

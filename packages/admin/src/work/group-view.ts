@@ -6,26 +6,26 @@ import type { GroupView, InstanceView } from './api.ts';
 import {
   ascending,
   groupFactsOf,
-  type Holding,
   holdingsOf,
   instanceStateOf,
   type Member,
 } from './group-facts.ts';
+import { ownerIn } from './job-facts.ts';
 import type { WorkSource } from './source.ts';
 
-const PARTITIONS_PER_STEP = 2048;
+const PARTITIONS_PER_STEP = 128;
 
 /** A lock names only its owner. If instances share one, the lease decides, and then the plan. */
 function holderFinder(
   { replica, store }: WorkSource,
   members: readonly Member[],
-): (holding: Holding, planned: Member | undefined) => Member | undefined {
+): (owner: string, lease: number, planned: Member | undefined) => Member | undefined {
   const leaseOf = new Map(
     members.map((one) => [one, replica.state.get(store.keyspace, one.offer.stored.key)?.lease]),
   );
   const byOwner = Map.groupBy(members, ({ offer }) => offer.owner);
   const byLease = Map.groupBy(members, (one) => leaseOf.get(one));
-  return ({ owner, lease }, planned) => {
+  return (owner, lease, planned) => {
     const [named, leased = []] = [byOwner.get(owner), byLease.get(lease)];
     if (named?.length === 1) return named[0];
     const both = leased.filter((one) => named?.includes(one) ?? true);
@@ -56,7 +56,8 @@ export function* groupView(source: WorkSource, folder: Folder): Sliced<GroupView
       unheld.push(partition);
       continue;
     }
-    const holder = findHolder(holding, next) ?? holding.owner;
+    const owner = ownerIn(source.store.contentOf!(holding).value);
+    const holder = findHolder(owner, holding.lease, next) ?? owner;
     held.getOrInsertComputed(holder, newList).push(partition);
     if (holder === next) continue;
     const leaving = moves.getOrInsertComputed(holder, () => new Map());

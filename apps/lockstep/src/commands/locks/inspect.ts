@@ -6,15 +6,14 @@ import type {
   ProtocolList,
 } from '@lockstep/admin/api';
 import { printable } from '@lockstep/model';
-import { abbreviated, commandLine, named, shownName } from '@lockstep/model/names';
+import { shownName } from '@lockstep/model/names';
 import { askAny, pathWith } from '../../client/admin-client.ts';
 import { formatMs, printJson } from '../../client/output.ts';
-import { suggested } from '../../client/suggested-command.ts';
 import { cut, printTable } from '../../client/table.ts';
 import { addressOf, CLIENT_COLUMN, warnOfMissing, whoText } from '../../client/who.ts';
 import { printGroupTable } from '../work/groups.ts';
 import { formerLockOf, workNamed } from '../work/list.ts';
-import { printWorkNotes, stopCommand } from '../work/lock-notes.ts';
+import { printWorkNotes, stopCommand, unlockCommand } from '../work/lock-notes.ts';
 import { formatLeft, warnOfForwarding } from './locks.ts';
 import { findPlainKeys } from './plain-keys.ts';
 
@@ -122,9 +121,7 @@ function printDetail(lock: LockDetail, index: number): void {
     );
   const token = holders[0]?.token;
   if (token === undefined) return;
-  const word = named(abbreviated(name));
-  const unlock = commandLine`lockstep unlock --protocol ${protocol} --token ${token} ${word}`;
-  console.log(printable(`To release it: ${suggested(unlock)}`));
+  console.log(printable(`To release it: ${unlockCommand(protocol, token, name)}`));
 }
 
 function partyRow(

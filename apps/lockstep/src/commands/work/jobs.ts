@@ -17,6 +17,7 @@ import { formatMs, printJson } from '../../client/output.ts';
 import { suggested } from '../../client/suggested-command.ts';
 import { type Cell, cut, printTable, red, yellow } from '../../client/table.ts';
 import { askForWork, type WorkFlags, workNamed } from './list.ts';
+import { unlockCommand } from './lock-notes.ts';
 
 /** For so long, `jobs stop` waits for the work to release the lock. */
 const RELEASE_MS = 5000;
@@ -163,8 +164,8 @@ async function lockWarning(
     const { job } = await workNamed(admin, name);
     if (job && job.holder?.token !== holder.token) return undefined;
   }
-  const unlock = commandLine`lockstep unlock ${named(name)} --token ${holder.token}`;
-  const step = `If its work hangs, end that process, or run: ${suggested(unlock)}`;
+  const unlock = unlockCommand('etcd', holder.token, name);
+  const step = `If its work hangs, end that process, or run: ${unlock}`;
   return `${holder.owner} still holds the job's lock, so no other run can begin. ${step}`;
 }
 
