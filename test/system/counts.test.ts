@@ -10,22 +10,24 @@ import { ROOT, run } from '../support/tarballs.ts';
 import { testsWith } from '../support/tools.ts';
 
 const { main } = previousBuild();
-const OPTIONS = { timeout: 7_200_000 };
+const OPTIONS = { timeout: 7_200_000, concurrent: true };
 
 /** The benchmark fails if a ratio is too high. */
-async function compare(row: string, ...more: string[]): Promise<void> {
+async function compare(row: string, niceness: number, ...more: string[]): Promise<void> {
   // As it was shipped: `main` may be a bundle that the tests have made.
   const released = join(main!, '../../dist/main.js');
-  const words = ['count', '--against', released, '--rows', row, ...more];
-  const output = await run(ROOT, process.execPath, 'tools/bench/src/main.ts', ...words);
+  const words = ['tools/bench/src/main.ts', 'count', '--against', released, '--rows', row, ...more];
+  const output = await run(ROOT, 'nice', '-n', `${niceness}`, process.execPath, ...words);
   console.log(output);
   expect(output).toContain(`| ${row}, ratio |`);
 }
 
+// Valgrind needs one core for minutes. With an equal share, it would outlast all other files.
 it.runIf(main && testsWith('valgrind'))('instructions of redis-100', OPTIONS, () =>
-  compare('redis-100'),
+  compare('redis-100', -5),
 );
 
-it.runIf(main).for(['etcd-100', 'zookeeper-100'])('allocated bytes of %s', OPTIONS, (row) =>
-  compare(row, '--node', process.execPath),
-);
+it.runIf(main)('allocated bytes of etcd-100 and zookeeper-100', OPTIONS, async () => {
+  for (const row of ['etcd-100', 'zookeeper-100'])
+    await compare(row, 0, '--node', process.execPath);
+});
