@@ -4,6 +4,7 @@ import { ARCHIVE } from './catalogue/archive.ts';
 import { BRIDGE } from './catalogue/bridge.ts';
 import { COMMANDS } from './catalogue/commands.ts';
 import { CONSUL } from './catalogue/consul.ts';
+import { GROUPS, JOBS } from './catalogue/controller.ts';
 import { DEFERRAL_MUTANTS } from './catalogue/deferral.ts';
 import { ELECTIONS } from './catalogue/elections.ts';
 import { LATE_REQUESTS } from './catalogue/late-requests.ts';
@@ -44,4 +45,6 @@ export const MUTANTS: readonly Mutant[] = [
   foundIn('quiet-restores', UNDONE),
   foundIn('backup', ARCHIVE),
   foundIn('give-up', LATE_REQUESTS),
+  foundIn('quiet-jobs', JOBS),
+  foundIn('groups', GROUPS),
 ].flat();

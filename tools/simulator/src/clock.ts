@@ -16,6 +16,8 @@ export class NodeClock {
   readonly #granularityMs: number;
   /** When the machine woke from its last sleep, or will wake. */
   awakeSinceUs = 0;
+  /** The sum of the wall clock's jumps. */
+  jumpedMs = 0;
   #rate: number;
   /** The time from which the clock advances. It is in the future while the machine sleeps. */
   #baseUs = 0;
@@ -44,8 +46,19 @@ export class NodeClock {
     this.#rate = rate;
   }
 
+  get rate(): number {
+    return this.#rate;
+  }
+
   jumpWall(ms: number): void {
+    this.jumpedMs += ms;
     this.#wallOffsetMs += ms;
+  }
+
+  /** Makes the wall clock right again. */
+  setWall(ms: number): void {
+    this.#wallOffsetMs += ms - this.wallMs();
+    this.jumpedMs = 0;
   }
 
   /** Stops the monotonic clock for `us`. The wall clock gains that time. */

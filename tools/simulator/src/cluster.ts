@@ -37,7 +37,9 @@ export class SimCluster {
     const drawClock = (id: number): NodeClock => {
       const rate = id > settings.members ? 1 : (settings.clockRates[id - 1] ?? 1);
       const [origin, offset] = [clocks.between(0, 1e6), clocks.between(-5000, 5000)];
-      return new NodeClock(world, rate, origin, offset, settings.timerGranularityMs);
+      // Jobs go by the wall clocks, so those begin within half a second of each other.
+      const wallMs = settings.work ? offset / 20 - origin : offset;
+      return new NodeClock(world, rate, origin, wallMs, settings.timerGranularityMs);
     };
     const wires = new Wires(world, settings.weather);
     this.wires = wires;

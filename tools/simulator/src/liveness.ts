@@ -22,6 +22,8 @@ export interface LivenessOptions {
   readonly nemesis: Nemesis;
   readonly workload: Workload;
   readonly settings: Settings;
+  /** Runs in the healed cluster, before the leases must end. */
+  readonly healed?: (() => void) | undefined;
 }
 
 /**
@@ -63,6 +65,7 @@ export class Liveness {
     };
     if (!this.#reach('the cluster', isOver)) return false;
     this.#checkEqual();
+    this.#options.healed?.();
     this.#clientsSettle();
     this.#queuesDrain();
     if (this.#stream.chance(0.3)) this.#leasesEnd();

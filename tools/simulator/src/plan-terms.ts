@@ -1,4 +1,4 @@
-// The terms in which settings describe a run of callers or of the backup.
+// The terms in which settings describe a run of callers, of instances or of the backup.
 
 export const AIMED_KINDS = [
   'cut',
@@ -39,3 +39,15 @@ export interface Schedule {
   readonly retentionMs: number;
   readonly readWithinMs: number;
 }
+
+/** The first two go through the faults. The others begin in a healthy cluster. */
+export type Story =
+  | 'jobs'
+  | 'groups'
+  | 'crash-loop'
+  | 'hung-instance'
+  | 'failing-instance'
+  | 'failing-partition'
+  | 'small-groups'
+  | 'replacement'
+  | 'named-restart';

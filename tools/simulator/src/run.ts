@@ -4,6 +4,7 @@ import type { Fault } from './faults/fault.ts';
 import { Membership } from './faults/membership.ts';
 import { Nemesis } from './faults/nemesis.ts';
 import { Upgrade } from './faults/upgrade.ts';
+import { beginStory } from './instances/stories.ts';
 import { startsUndisturbed, watchFirstReads } from './invariants/first-reads.ts';
 import { ReplayedLog } from './invariants/replay.ts';
 import { Liveness } from './liveness.ts';
@@ -43,6 +44,8 @@ class Run {
   readonly #upgrade: Upgrade | undefined;
   readonly #restores: Restores | undefined;
   #replayed: ReplayedLog | undefined;
+  /** The rest of the instances' story. */
+  #story: (() => void) | undefined;
 
   constructor(world: World, settings: Settings, script: readonly Fault[], options: Options) {
     const { defects = {} } = options;
@@ -90,6 +93,10 @@ class Run {
       this.#upgrade?.start();
       for (const node of this.#nodes) node.start();
       this.#workload.start();
+      if (settings.work) {
+        const [nodes, { members }] = [this.#nodes, this.#workload];
+        this.#story = beginStory(settings.work, { world, oracle, settings, nodes, members });
+      }
       world.run(settings.faultsMs * 1000);
       if (world.violation === undefined) this.#checkLiveness();
       if (world.violation === undefined) this.#replayed?.check(settings);
@@ -108,6 +115,7 @@ class Run {
       nemesis: this.#nemesis,
       workload: this.#workload,
       settings: this.#settings,
+      healed: this.#story,
     }).run();
     if (isAtRest) this.#upgrade?.finish();
   }

@@ -10,8 +10,9 @@ import {
   givingUp,
   patient,
 } from './callers/plan.ts';
-import type { FaultKind } from './faults/fault.ts';
+import type { Fault, FaultKind } from './faults/fault.ts';
 import { drawFaults, type Loss } from './faults/script.ts';
+import type { Story } from './plan-terms.ts';
 import type { AnyFault } from './result.ts';
 import {
   drawSettings,
@@ -73,6 +74,46 @@ const FEW_CLIENTS: Fixed = {
 const focused = (kinds: readonly FaultKind[], fixed: Fixed = {}): Draws => ({
   settings: (world) => withMajority(drawSettings(world, { ...LEAN, ...FEW_CLIENTS, ...fixed })),
   faults: (world, settings, only = kinds) => drawFaults(world, settings, only),
+});
+
+const NO_CLIENTS: Fixed = { ...LEAN, ...FEW_CLIENTS, clientsPerNode: 0, setsFirstLevel: true };
+
+/** These runs are long and mostly idle, so heartbeats are most of their cost. */
+const SLOW_BEAT: Fixed = { heartbeatMs: 200, electionMs: 1000 };
+
+/** Instances of jobs or groups, on links that are wide enough for them. */
+const instances = (work: Story, kinds?: readonly FaultKind[]): Draws => ({
+  settings: (world) => {
+    const drawn = drawSettings(world, { ...NO_CLIENTS, ...SLOW_BEAT, losesTerms: true, work });
+    const { appendEntriesMax, appendBytesMax, inflightAppendsMax, inflightBytesMax, ...tuning } =
+      drawn.tuning;
+    const members = kinds ? world.stream('members').pick([3, 3, 5]) : drawn.members;
+    const cheap = { hashCheckEntries: 500, logEntriesMax: Math.max(100, tuning.logEntriesMax!) };
+    const [faultsMs, segmentBytes] = [drawn.faultsMs + 8000, 4 * drawn.segmentBytes];
+    return { ...drawn, members, tuning: { ...tuning, ...cheap }, faultsMs, segmentBytes };
+  },
+  faults: (world, settings, only = kinds) => drawFaults(world, settings, only).map(withShortJump),
+});
+
+/** A clock jumps by 15 to 45 s, because a jump of an hour would make thousands of runs due. */
+function withShortJump(fault: Fault): Fault {
+  if (fault.kind !== 'wall jump') return fault;
+  const side = fault.amount - 0.5;
+  return { ...fault, amount: 0.5 + (Math.sign(side) * 15 + side * 60) / 7200 };
+}
+
+/** Instances on a healthy cluster. */
+const story = (work: Story, members = 1, faultsMs = 0): Draws => ({
+  settings: (world) => ({
+    ...drawSettings(world, { ...NO_CLIENTS, ...SLOW_BEAT, members, work }),
+    ...{ faultsMs, tuning: {}, segmentBytes: 131_072, diskMeanUs: 500, preferredLeaders: '' },
+    ...{ clockRates: [], timerGranularityMs: 0 },
+    weather: {
+      ...{ meanUs: 500, lossShare: 0, ghostShare: 0, damageShare: 0 },
+      ...{ tailShare: 0, tailUs: 0, bytesPerMs: 0 },
+    },
+  }),
+  faults: () => [],
 });
 
 /** Their clients pipeline, so a release can queue behind other requests. */
@@ -558,6 +599,29 @@ const TABLE = {
     ...callers(() => ({ heldLevel: FEATURE_LEVEL_FLOOR, programs: ['finalizer'] })),
     reaches: ['finalize refused'],
   },
+  jobs: { weight: 6, ...instances('jobs'), reaches: ['attempts of jobs'] },
+  'quiet-jobs': {
+    weight: 3,
+    ...story('jobs', 1, 30_000),
+    reaches: ['attempts of 0.11.0', 'order taken back', 'operator: cancel'],
+  },
+  'job-clocks': {
+    weight: 2,
+    ...instances('jobs', ['wall jump', 'kill', 'isolate', 'transfer']),
+    reaches: ['attempts beside a wrong clock'],
+  },
+  groups: { weight: 4, ...instances('groups'), reaches: ['partitions taken'] },
+  'crash-loop': { weight: 1, ...story('crash-loop'), reaches: ['restart loses its share'] },
+  'hung-instance': { weight: 1, ...story('hung-instance'), reaches: ['instance is silent'] },
+  'failing-instance': { weight: 1, ...story('failing-instance'), reaches: ['instance is sick'] },
+  'failing-partition': {
+    weight: 1,
+    ...story('failing-partition'),
+    reaches: ['failing partition stays'],
+  },
+  'small-groups': { weight: 1, ...story('small-groups', 3), reaches: ['partitions taken'] },
+  replacement: { weight: 1, ...story('replacement'), reaches: ['partitions taken'] },
+  'named-restart': { weight: 1, ...story('named-restart'), reaches: ['named instance returns'] },
 } satisfies Record<string, Scenario>;
 
 export type ScenarioName = keyof typeof TABLE;

@@ -1,7 +1,7 @@
 import type { Tuning } from '@lockstep/replica';
 import { CLOCK_RATE_MAX, CLOCK_RATE_MIN } from './clock.ts';
 import type { Weather } from './network.ts';
-import type { AimedKind, BackupKind, Habit, Schedule } from './plan-terms.ts';
+import type { AimedKind, BackupKind, Habit, Schedule, Story } from './plan-terms.ts';
 import type { Stream } from './seed.ts';
 import type { World } from './world.ts';
 
@@ -93,6 +93,8 @@ export interface Settings {
     /** The option `late-requests` is `strict`. */
     readonly isStrict?: boolean | undefined;
   };
+  /** If set, the members run the controller, and instances of jobs or groups act out this story. */
+  readonly work?: Story;
   /** If set, the members run the archiver instead of serving clients. */
   readonly backup?: {
     readonly schedule: Schedule;

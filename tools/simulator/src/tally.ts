@@ -17,7 +17,7 @@ export class Tally {
     if (result.violation !== undefined) this.failures.push(result.seed);
     for (const [name, count] of result.counts) {
       const before = this.#counts.get(name) ?? 0;
-      this.#counts.set(name, name.startsWith('ms ') ? Math.max(before, count) : before + count);
+      this.#counts.set(name, /^(ms|most) /.test(name) ? Math.max(before, count) : before + count);
     }
     for (const [name, count] of result.marks) raise(this.#probes, name, count);
     for (const [name, count] of result.struck) raise(this.#struck, name, count);

@@ -6,6 +6,7 @@ import {
   LeaderMonitor,
   routes,
   WatchHub,
+  WorkRunner,
 } from '@lockstep/adapter-etcd';
 import { RedisServer } from '@lockstep/adapter-redis';
 import { resolveSettings, ZookeeperServer } from '@lockstep/adapter-zookeeper';
@@ -77,6 +78,7 @@ export class MemberAdapters {
     this.#etcd = etcdEndpoint(replica, ports, { ...etcd, watchProgressIntervalMs: 500 });
     this.#clients = replica.clients;
     this.#consul = new ConsulApi({ replica, ...ports, datacenter: 'dc1', sessionTtlMinMs: 100 });
+    if (settings.work) new WorkRunner({ replica, clock: ports.clock });
     node.onEnd(() => this.#lost());
   }
 

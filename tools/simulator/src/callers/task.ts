@@ -3,13 +3,18 @@ import type { World } from '../world.ts';
 
 export type Task<T = void> = Generator<(resume: (value: unknown) => void) => void, T, unknown>;
 
-export function start(world: World, task: Task): void {
+/** `defer` runs each step but the first. */
+export function start(
+  world: World,
+  task: Task,
+  defer = (step: () => void): void => void world.after(0, undefined, 'caller', step),
+): void {
   const step = (value: unknown): void => {
     const next = task.next(value);
     if (next.done) return;
     let isResumed = false;
     next.value((result) => {
-      if (!isResumed) world.after(0, undefined, 'caller', () => step(result));
+      if (!isResumed) defer(() => step(result));
       isResumed = true;
     });
   };

@@ -40,9 +40,9 @@ import { ZooKeeperTreeClient } from './zookeeper-tree-client.ts';
 /** All clients of a run. */
 export class Workload {
   readonly waits = new WaitTable();
+  readonly members: OpenMembers;
   readonly #clients: Client[] = [];
   readonly #protocolClients: ProtocolClient[];
-  readonly #members: OpenMembers;
   readonly #deposedReads: DeposedReads;
   #stopped = false;
 
@@ -65,7 +65,7 @@ export class Workload {
     for (const node of nodes) this.#clients.push(...this.#clientsOf(node));
     const members = new OpenMembers(world, settings, oracle, defects);
     this.#protocolClients = this.#createProtocolClients(members);
-    this.#members = members;
+    this.members = members;
     oracle.openings.push((node, replica) => {
       this.#follow(node, replica);
       members.opened(node, replica);
@@ -178,7 +178,7 @@ export class Workload {
   #breakConnections(stream: Stream): void {
     this.#world.after(stream.exponential(3_000_000), undefined, 'reset', () => {
       if (this.#stopped) return;
-      if (!isCalm(this.#world, this.#settings)) this.#members.reset(stream);
+      if (!isCalm(this.#world, this.#settings)) this.members.reset(stream);
       this.#breakConnections(stream);
     });
   }
