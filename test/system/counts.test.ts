@@ -5,6 +5,7 @@
 // The rows with one client are left to `.ci/long counts`: a busy machine moves their figures.
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
+import { freePortRange } from '../support/ports.ts';
 import { previousBuild } from '../support/previous-build.ts';
 import { ROOT, run } from '../support/tarballs.ts';
 import { testsWith } from '../support/tools.ts';
@@ -17,6 +18,7 @@ async function compare(row: string, niceness: number, ...more: string[]): Promis
   // As it was shipped: `main` may be a bundle that the tests have made.
   const released = join(main!, '../../dist/main.js');
   const words = ['tools/bench/src/main.ts', 'count', '--against', released, '--rows', row, ...more];
+  words.push('--port', `${await freePortRange(30)}`);
   const output = await run(ROOT, 'nice', '-n', `${niceness}`, process.execPath, ...words);
   console.log(output);
   expect(output).toContain(`| ${row}, ratio |`);
