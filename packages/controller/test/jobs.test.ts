@@ -287,7 +287,7 @@ describe('an operator', () => {
     expect(hours()).toEqual([3.5, 3, 4]);
   });
 
-  it('runs a request during a pause, ahead of a failed run's retry', () => {
+  it('runs a request during a pause, ahead of a retry', () => {
     const instance = Object.assign(join('a'), { ending: 'failed' });
     world.pass(HOUR);
     instance.ending = 'succeeded';
