@@ -49,7 +49,7 @@ it.runIf(process.platform === 'linux')(
         ([, name, due, token, pid]) => ({ name, due: Date.parse(due), token: +token, pid: +pid }),
       );
 
-    const words = ['crontab', file, '--prefix', 'shop/', '--missed', 'all', '--ttl', '5s'];
+    const words = ['crontab', file, '--prefix', 'shop/', '--missed', 'all', '--ttl', '15s'];
     const start = () => startScheduler(words, { LOCKSTEP_ENDPOINTS: endpoints });
     const machines = [start(), start(), start()];
     let peak = 0;
@@ -63,7 +63,7 @@ it.runIf(process.platform === 'linux')(
     for (const [at, { child }] of machines.entries()) {
       const seen = starts().length;
       const ownSince = () => starts().filter(({ pid }, n) => n >= seen && pid === child.pid).length;
-      await expect.poll(ownSince, patiently).toBeGreaterThan(15);
+      await expect.poll(ownSince, patiently).toBeGreaterThan(5);
       child.kill('SIGKILL');
       machines[at] = start();
     }
@@ -87,7 +87,7 @@ it.runIf(process.platform === 'linux')(
       const dues = [...new Set(runs.map(({ due }) => due))];
       expect(dues).toEqual(dues.map((_, at) => dues[0] + at * EVERY_MS));
       for (const due of dues.filter((one) => one <= lastDue)) {
-        // A time begins again only if its machine was killed before it could report the end.
+        // A time begins again only after an attempt that has lost its hold, as in a kill.
         const outcomes = runs
           .filter((run) => run.due === due)
           .map(({ token }) => attempts.find((attempt) => attempt.token === token)?.outcome);

@@ -59,7 +59,7 @@ function listOf(text: string, itemOf: (item: string) => Days): Days {
   return (length, first) => items.reduce((all, item) => all | item(length, first), 0);
 }
 
-/** As in cronie, either field is enough, unless one of them begins with `*`: then both must match. */
+/** As in cronie, either field is enough. If one of them begins with `*`, both must match. */
 export function daysOf(dayText: string, weekdayText: string): Days {
   const [day, weekday] = [listOf(dayText, dayItem), listOf(weekdayText, weekdayItem)];
   const needsBoth = dayText.startsWith('*') || weekdayText.startsWith('*');

@@ -1,7 +1,8 @@
 // A command as the work of a scheduled job, for `lockstep schedule` and `lockstep crontab`.
 import { randomUUID } from 'node:crypto';
 import { hostname } from 'node:os';
-import { setTimeout as sleep } from 'node:timers/promises';
+import { setImmediate as nextTurn, setTimeout as sleep } from 'node:timers/promises';
+import { setFlagsFromString } from 'node:v8';
 import {
   type Client,
   type Hold,
@@ -37,6 +38,9 @@ const GRACE_MS = 2 ** 31 - 1;
 /** At the exit, a slow reader has this long to take the rest of the commands' output. */
 const FLUSH_MS = 5000;
 
+/** A start blocks the event loop, so a hundred in one turn would keep the renewals waiting. */
+let lastStart: Promise<void> = Promise.resolve();
+
 /** `process.exit` drops what a pipe has not taken yet. */
 export async function flushOutput(): Promise<void> {
   for (const stream of [process.stdout, process.stderr]) {
@@ -50,6 +54,9 @@ export async function withScheduler<T>(
   task: (scheduler: Scheduler) => Promise<T>,
 ): Promise<T> {
   checkProcessControl();
+  // After a burst of runs, V8 would keep tens of MiB for speed that this process does not need.
+  setFlagsFromString('--semi-space-growth-factor=1');
+  setFlagsFromString('--optimize-for-size');
   const client = createClientWith(flags, GRACE_MS);
   process.removeAllListeners('warning').on('warning', ({ message }) => say(message));
   try {
@@ -115,6 +122,9 @@ export class ScheduledCommand {
   }
 
   async #attempt(hold: Hold, { due, attempt }: JobRun): Promise<object> {
+    lastStart = lastStart.then(() => nextTurn());
+    await lastStart;
+    hold.stopping.throwIfAborted();
     const [name, { flags, say }] = [this.#name, this.#scheduler];
     say(`running '${name}' for ${due.toISOString()} with token ${hold.token}`);
     const { env = process.env, ...launch } = this.#launch();

@@ -40,7 +40,7 @@ export async function runCrontab(file: string, flags: CrontabFlags): Promise<num
   if (flags.prefix === undefined && !flags.dryRun) {
     const why =
       'give one for this crontab, such as shop/, and the same on every machine. ' +
-      "Otherwise two services with an equal line would share one job. A tenant's begins with its own";
+      "Or two services with an equal line would share a job. A tenant's begins with its own";
     throw new LockstepError('INVALID_OPTION', '--prefix', 'none', why);
   }
   const lines = linesOf(file, flags);

@@ -19,7 +19,7 @@ export interface Entry {
 const VARIABLE = /^(?:"([^"=]+)"|'([^'=]+)'|([^\s"'=]+))\s*=\s*(.*)$/s;
 const REMARK = /^#\s*lockstep:(.*)$/is;
 const NAME = /^[\p{L}\p{N}_][\p{L}\p{N}_.-]{0,99}$/u;
-/** Spaces and controls that look like a plain space, or like nothing. The shell takes them as text. */
+/** They look like a plain space, or like nothing, and the shell takes them as text. */
 const INVISIBLE = /(?![\t ])[\s\p{Cc}\u200b\u2060]/u;
 /** Nobody names a program so. Such a word is a sixth field of the time. */
 const TIME_FIELD = /^(?:[\d*?][\d*?,/#-]*|(?:[,-]?(?:sun|mon|tue|wed|thu|fri|sat))+)(?:\s|$)/i;
