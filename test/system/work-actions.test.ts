@@ -224,9 +224,8 @@ it('shows a job of 0.11.0 by its former lock, and says that it does not obey', a
 
 it('lets a tenant act on its own names only, within its quota', async () => {
   await plant(await open(), 'theirs', { after: TODAY, next: TODAY + DAY });
-  const { secret } = await api('tenants', { action: 'add', name: 'pay' });
-  const tenant = await open(secret);
-  void tenant.schedule('pay/report', YEARLY, () => undefined);
+  const { secret } = await api('tenants', { action: 'add', name: 'pay', quotaBytes: 2 ** 20 });
+  void (await open(secret)).schedule('pay/report', YEARLY, () => undefined);
   await reaches('pay/report', { state: 'waiting' });
   const ask = (path: string, body?: object) => api(path, body, secret);
   for (const name of ['theirs', 'absent']) {
@@ -243,10 +242,13 @@ it('lets a tenant act on its own names only, within its quota', async () => {
   expect(JSON.stringify(drains)).not.toContain('hidden');
   const pause = { action: 'pause', name: 'pay/report' };
   expect(await ask('job', pause)).toMatchObject({ job: { state: 'paused' } });
-  await tenant.put('pay/data', 'x'.repeat(2 ** 20));
-  const lowered = await api('tenants', { action: 'set', name: 'pay', quotaBytes: 2 ** 20 });
-  expect(lowered).toMatchObject({ status: 200 });
-  expect(await ask('job', { ...pause, action: 'run' })).toMatchObject({ status: 507 });
+  // Ever smaller values fill the quota up to its last bytes.
+  for (let bytes = 2 ** 19; bytes >= 1; bytes /= 2) {
+    const value = { text: 'x'.repeat(bytes) };
+    await ask('key', { action: 'put', key: `pay/${bytes}`, value });
+  }
+  const large = { action: 'drain', who: 'web-2', reason: 'x'.repeat(500) };
+  expect(await ask('drains', large)).toMatchObject({ status: 507 });
 });
 
 it('refuses actions below the level of the controller, and audits them above', async () => {

@@ -80,6 +80,16 @@ function skipped({ name, gap }: JobView): Finding {
   };
 }
 
+function unserved(job: JobView): Finding {
+  const { name, run, next } = job;
+  return {
+    id: 'job-no-instance',
+    reason: `No instance can run the job ${shown(name)}, due at ${utc(run?.due ?? next)}.`,
+    remedy: instanceRemedy(job),
+    command: show(name),
+  };
+}
+
 const OF_JOBS: Readonly<Record<JobTrouble, (job: JobView) => Finding>> = {
   overdue,
   failed,
@@ -91,12 +101,7 @@ const OF_JOBS: Readonly<Record<JobTrouble, (job: JobView) => Finding>> = {
     remedy: 'The clock of a member, or of an instance of 0.11.0, was wrong. Correct it first.',
     command: commandLine`lockstep jobs reset ${word(name)}`,
   }),
-  'no-instance': (job) => ({
-    id: 'job-no-instance',
-    reason: `No instance can run the job ${shown(job.name)}, due at ${utc(job.run?.due ?? job.next)}.`,
-    remedy: instanceRemedy(job),
-    command: show(job.name),
-  }),
+  'no-instance': unserved,
 };
 
 const unheld = ({ name, partitions, unheld: count, instances }: GroupHealth): Finding => ({
