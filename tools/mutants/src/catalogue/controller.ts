@@ -126,6 +126,18 @@ export const JOBS: readonly Mutant[] = [
     ],
   },
   {
+    name: 'pause-gives-and-takes',
+    title: 'a paused job gives orders, and takes each back at once',
+    killedBy: ['ControllerRests'],
+    edits: [
+      {
+        file: `${SOURCES}/jobs/giving.ts`,
+        find: 'draft.control.paused ? undefined : scheduledTime(draft, schedule)',
+        replace: 'scheduledTime(draft, schedule)',
+      },
+    ],
+  },
+  {
     name: 'pause-ignored',
     title: 'a paused job begins its due times',
     killedBy: ['PauseHolds'],
@@ -134,6 +146,11 @@ export const JOBS: readonly Mutant[] = [
         file: `${SOURCES}/jobs/giving.ts`,
         find: 'draft.control.paused ? undefined : scheduledTime(draft, schedule)',
         replace: 'scheduledTime(draft, schedule)',
+      },
+      {
+        file: `${SOURCES}/jobs/giving.ts`,
+        find: 'if (control.paused && !run.isManual) return false;',
+        replace: '',
       },
     ],
   },
@@ -144,6 +161,7 @@ export const GROUPS: readonly Mutant[] = [
     name: 'silence-earns-a-share',
     title: 'an instance that does not answer climbs all the same',
     scenario: 'hung-instance',
+    killedBy: ['NineTenthsServed'],
     edits: [
       {
         file: `${SOURCES}/groups/trust.ts`,

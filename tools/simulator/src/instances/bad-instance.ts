@@ -45,7 +45,10 @@ function beside(
   if (options().hangs || stream.chance(0.6)) expectEven(stage, [ledger], () => healthy, 5000);
   let isOver = false;
   misbehave(hosts, () => isOver);
-  expectWithin(stage, 60_000, 'FailureNoticed', () => (isNoticed(stage) ? undefined : 'never'));
+  // A hang shows 3 s after the next question, whether or not the controller notes it.
+  if (options().hangs) pass(stage, 5000);
+  else
+    expectWithin(stage, 60_000, 'FailureNoticed', () => (isNoticed(stage) ? undefined : 'never'));
   pass(stage, TTL_MS);
   ledger.ended = () => {
     const served = ledger.holders.filter((one) => one && healthy.includes(one)).length;

@@ -59,7 +59,7 @@ export class Hosts {
   restore(isOutdated: (process: Process) => boolean): void {
     for (const [host, process] of this.#newest) {
       this.#stage.world.resume(process.life);
-      if (process.life.alive && !process.isStopping && !isOutdated(process)) continue;
+      if (process.life.alive && !process.isAskedToStop && !isOutdated(process)) continue;
       process.stop();
       this.start(host);
     }

@@ -65,6 +65,8 @@ export class Process {
   /** All keys under `PREFIX`, as its watch shows them. */
   keys = new Map<string, Entry>();
   isStopping = false;
+  /** A frozen process does not know that yet. */
+  isAskedToStop = false;
   #revision = 0;
   #connection: EtcdConnection | undefined;
   #lease: Lease | undefined;
@@ -96,6 +98,7 @@ export class Process {
 
   stop(): void {
     this.trace('is asked to stop');
+    this.isAskedToStop = true;
     this.#after(0, () => {
       this.isStopping = true;
     });

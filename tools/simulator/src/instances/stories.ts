@@ -19,14 +19,20 @@ const IN_A_HEALTHY_CLUSTER = {
 
 /** The next leader may stamp a deposed leader's write, and its cluster time begins earlier. */
 const AHEAD_MS_MAX = 2000;
+/** More than the longest backlog of one job needs. */
+const WRITES_PER_SECOND_MAX = 300;
 
-/** Traces what is written, and checks SteadyTime: no stored cluster time lies in the future. */
+/** Traces the writes. They must not loop, and store no future cluster time (SteadyTime). */
 function watchWrites({ oracle, world }: Stage): void {
+  const writes = new Map<string, number>();
   oracle.history.listeners.push({
     transaction: ({ events, time, revision }) => {
       for (const event of events) {
         if (event.kind !== 'change' || event.keyspace !== ETCD) continue;
         const { key, record } = event;
+        const when = `${key} in second ${Math.floor(world.nowMs / 1000)}`;
+        writes.set(when, (writes.get(when) ?? 0) + 1);
+        if (writes.get(when)! > WRITES_PER_SECOND_MAX) world.fail('ControllerRests', when);
         const text = record && textOf(valueBytes(record.value as EtcdValue));
         if (!key.includes('/history/')) world.trace(() => `@${revision} ${key} ${text ?? 'goes'}`);
         for (const [, at] of text?.matchAll(/"(?:since|levelAt|askedAt)":(\d+)/g) ?? []) {
