@@ -4,7 +4,7 @@
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { connect } from '@lockstep/client';
-import { expect, it, onTestFinished } from 'vitest';
+import { expect, it, onTestFailed, onTestFinished } from 'vitest';
 import { Cluster } from '../support/cluster.ts';
 import { startScheduler } from '../support/scheduler.ts';
 
@@ -52,6 +52,7 @@ it.runIf(process.platform === 'linux')(
     const words = ['crontab', file, '--prefix', 'shop/', '--missed', 'all', '--ttl', '15s'];
     const start = () => startScheduler(words, { LOCKSTEP_ENDPOINTS: endpoints });
     const machines = [start(), start(), start()];
+    onTestFailed(() => console.error(machines.map(({ stderr }) => stderr.slice(-1000)).join('\n')));
     let peak = 0;
     const measuring = setInterval(() => {
       peak = Math.max(peak, ...machines.map(({ child }) => memoryOf(child.pid!)));

@@ -176,7 +176,9 @@ describe.runIf(process.platform === 'linux')('lockstep crontab', () => {
     crontab('b/', lines, ['--system', '--inherit-env', '--keep-output'], { TOKEN: 'secret' });
     const groups = `${spawnSync('id', ['-G', 'nobody']).stdout}`.trim();
     await hasAttempts('b/other', { output: `nobody ${groups} nobody []\n` });
-    await hasAttempts('b/loaded', { output: expect.stringMatching(/^[^\n]*no-such\.so.*\nit's\n$/) });
+    await hasAttempts('b/loaded', {
+      output: expect.stringMatching(/^[^\n]*no-such\.so.*\nit's\n$/),
+    });
     await hasAttempts('b/own', { output: expect.stringMatching(/^root [\d ]+ root \[secret]\n$/) });
   });
 

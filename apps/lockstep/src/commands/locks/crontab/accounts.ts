@@ -20,7 +20,6 @@ const SETPRIV = ['/usr/bin/setpriv', '/bin/setpriv'];
  * effect after it, and are no arguments, which every local user could see.
  */
 const SET_UP_AND_RUN = 'eval "$LOCKSTEP_SETUP" && cd "$HOME" && exec "$SHELL" -c "$1"';
-const LOOK_UP_MS = 3000;
 const USER_NAME = /^\w[\w.@-]*\$?$/;
 const LOCALE = /^(LANG|LANGUAGE|LC_\w+)$/;
 
@@ -36,11 +35,14 @@ export function ownAccount(): Account {
 }
 
 /** Those of the words that are users of this machine. `getent` also asks LDAP and the like. */
-export function accountsOf(words: readonly string[]): Map<string, Account> {
+export function accountsOf(words: readonly string[], timeout: number): Map<string, Account> {
   const names = [...new Set(words)].filter((word) => USER_NAME.test(word));
-  const options = { encoding: 'utf8', timeout: LOOK_UP_MS, env: { PATH } } as const;
-  const listed = names.length > 0 && spawnSync('getent', ['passwd', ...names], options).stdout;
-  const accounts = (listed || '').split('\n').flatMap((row): Account[] => {
+  const options = { encoding: 'utf8', timeout, env: { PATH } } as const;
+  const ran = names.length > 0 ? spawnSync('getent', ['passwd', ...names], options) : undefined;
+  if (ran?.error && (ran.error as NodeJS.ErrnoException).code !== 'ENOENT') {
+    throw new Error(`could not look up users: ${ran.error.message}; check LDAP or the like`);
+  }
+  const accounts = (ran?.stdout ?? '').split('\n').flatMap((row): Account[] => {
     const [name = '', , uid, gid, , home = '/'] = row.split(':');
     return gid ? [{ name, uid: Number(uid), gid: Number(gid), home }] : [];
   });

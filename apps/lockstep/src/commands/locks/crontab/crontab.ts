@@ -12,8 +12,8 @@ export interface CrontabFlags extends ReadFlags {
 const say = (text: string): void => console.error(`lockstep crontab: ${printable(text)}`);
 
 /** Prints what is wrong with the file. Returns undefined if it must not be used. */
-function linesOf(file: string, flags: CrontabFlags): Line[] | undefined {
-  const { lines, errors, warnings } = readCrontab(file, flags);
+function linesOf(file: string, flags: CrontabFlags, lookUpMs?: number): Line[] | undefined {
+  const { lines, errors, warnings } = readCrontab(file, flags, lookUpMs);
   for (const warning of warnings) say(`warning: ${warning}`);
   for (const error of errors) say(error);
   return errors.length === 0 ? lines : undefined;
@@ -27,7 +27,8 @@ function follow(running: RunningCrontab, lines: readonly Line[], file: string): 
 function reload(running: RunningCrontab, file: string, flags: CrontabFlags): void {
   let lines: Line[] | undefined;
   try {
-    lines = linesOf(file, flags);
+    // The look-up of users blocks the renewals.
+    lines = linesOf(file, flags, Math.ceil(flags.ttl / 4));
   } catch (error) {
     say((error as Error).message);
   }

@@ -107,8 +107,8 @@ function placesOf(path: string): string[] {
   }
 }
 
-/** Throws only if the file cannot be read. */
-export function readCrontab(file: string, flags: ReadFlags): Crontab {
+/** Throws only if the file cannot be read, or users cannot be looked up within `lookUpMs`. */
+export function readCrontab(file: string, flags: ReadFlags, lookUpMs: number = 60_000): Crontab {
   const text = readTextFile('crontab', file);
   const notes = { errors: [] as [number, string][], warnings: [] as [number, string][] };
   const check: Check = (number, read, kind = 'errors') => {
@@ -124,7 +124,7 @@ export function readCrontab(file: string, flags: ReadFlags): Crontab {
   const owner = places.flatMap((place) => USER_FILE.exec(place)?.slice(1).join('') ?? [])[0];
   const found = scan(text, hasUser, check);
   const words = found.map(({ entry }) => entry.user ?? firstWordOf(entry));
-  const accounts = accountsOf([owner ?? '', ...words]);
+  const accounts = accountsOf([owner ?? '', ...words], lookUpMs);
   const accountOf = (user: string): Account =>
     accounts.get(user) ?? refuse(`this machine has no user '${user}'; add it, or name another`);
   const lines = new Map<string, Line>();
