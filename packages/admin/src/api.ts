@@ -480,7 +480,7 @@ export interface AccessView {
   readonly mayChange: boolean;
   /** Whether this member has an admin token, or the cluster has tenants. */
   readonly canLogIn: boolean;
-  /** The caller is this tenant. It may read only its own part, and change nothing. */
+  /** The caller is this tenant. The console lets it change only its own jobs and drains. */
   readonly tenant?: string;
   readonly loggedIn: boolean;
   /** As the audit log names this caller. */

@@ -20,8 +20,9 @@ export function JobList({ work, placeholder }: Props): VNode {
   const { options, rows } = useMemo(() => {
     const isFound = searchFor(q);
     const { jobs = [], now = 0 } = work ?? {};
-    const found = jobs.filter(({ name, holder, instances }) =>
-      isFound([name, holder?.owner, ...instances.map(({ owner }) => owner)]),
+    const found = jobs.filter(
+      ({ name, holder, instances }) =>
+        q === '' || isFound([name, holder?.owner, ...instances.map(({ owner }) => owner)]),
     );
     return {
       options: JOB_FILTERS.flatMap(({ id, text, matches }) => {
