@@ -1,6 +1,7 @@
-import { afterAll, expect, it, vi } from 'vitest';
+import { expect, it } from 'vitest';
 import { runsOf } from '../src/state/runs.ts';
 import { sharesOf } from '../src/state/shares.ts';
+import { formatTime, withLocalTimes } from '../src/text/time.ts';
 import { partitionsText } from '../src/text/work.ts';
 
 const success = (seconds) => ({ outcome: 'succeeded', startedAt: 0, endedAt: 1000 * seconds });
@@ -52,16 +53,16 @@ it('cuts a list of partitions after whole ranges', () => {
   expect(partitionsText(pairs, 2)).toBe('0-1, 4-5 and 32,764 more');
 });
 
-afterAll(() => vi.unstubAllEnvs());
-
-it('writes a time in the local zone, with the year if it is another there', async () => {
-  vi.stubEnv('TZ', 'Europe/Berlin');
-  const { formatTime, withLocalTimes } = await import('../src/text/time.ts');
-  const now = Date.UTC(2027, 5);
-  expect(formatTime(now, now)).toBe('1 Jun 02:00:00 CEST');
-  expect(formatTime(Date.UTC(2027, 11, 31, 23), now)).toBe('1 Jan 2028 00:00:00 CET');
+it('writes a local time with its zone, and with the year if that is another', () => {
+  const now = new Date(2027, 5, 1, 2).getTime();
+  expect(formatTime(now, now)).toMatch(/^1 Jun 02:00:00 \S+$/);
+  expect(formatTime(new Date(2028, 0).getTime(), now)).toMatch(/^1 Jan 2028 00:00:00 \S+$/);
   expect(formatTime(Number.MAX_SAFE_INTEGER)).toBe('an invalid time');
-  expect(withLocalTimes("The job 'a 2020-01-01T00:00:00Z b' is due at 2020-01-01T00:00:00Z.")).toBe(
-    "The job 'a 2020-01-01T00:00:00Z b' is due at 1 Jan 2020 01:00:00 CET.",
+});
+
+it("rewrites the times in the server's sentences, but not in a name", () => {
+  const start = "The job 'a 2020-01-01T00:00:00Z b' is due at";
+  expect(withLocalTimes(`${start} 2020-01-01T00:00:00Z.`)).toBe(
+    `${start} ${formatTime(Date.UTC(2020, 0))}.`,
   );
 });

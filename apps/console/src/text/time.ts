@@ -16,7 +16,7 @@ const UTC_TIME =
 /** Clients write some times, so they may be beyond what a `Date` holds. */
 const isTime = (at: number): boolean => !Number.isNaN(new Date(at).getTime());
 
-/** Such as `9 Jan 03:30:00 CET`, or `1 Jan 2031 03:30:00 CET` in another year than that of `now`. */
+/** Such as `9 Jan 03:30:00 CET`, or `1 Jan 2031 03:30:00 CET` outside the year of `now`. */
 export function formatTime(at: number, now: number = Date.now()): string {
   if (!isTime(at)) return 'an invalid time';
   const { day, month, year, hour, minute, second, timeZoneName } = Object.fromEntries(
