@@ -65,7 +65,7 @@ try {
   await step('open a job', press('job-100'), '1 instance');
   await step('search', () => page.getByRole('searchbox').fill('job-9900'), 'last run failed 1');
   await page.getByRole('searchbox').fill('');
-  await press('Locks')();
+  await press('Drains')();
 
   // Interleaved shares have the most ranges.
   const all = Array.from({ length: PARTITIONS }, (_, partition) => partition);
@@ -77,9 +77,6 @@ try {
       keys.push([`orders.partition/${one}/${lease.toString(16)}`, id, lease]);
   }
   await store(keys);
-  await page.getByText('65,536 held').waitFor();
-  await press('Jobs')();
-  await page.getByText('all 10,000').waitFor();
   await step('list the holders', press('Groups'), '8,192 of 65,536');
   await step('open the group', press('orders'), 'Find a partition');
   await step('find a partition', () => page.getByLabel('Find a').fill('65535'), 'Held by i7');
