@@ -46,8 +46,8 @@ export async function connect(host: string) {
   return { client, store };
 }
 
-/** A server of its own, reached by a socket in its directory only. */
-async function startPostgresql() {
+/** A server of its own. Unless `more` settings say otherwise, it has only a socket in its folder. */
+export async function startPostgresql(more: readonly string[] = []) {
   const programs = findPrograms();
   if (programs === undefined) return undefined;
   const directory = mkdtempSync(join(tmpdir(), 'paused-holder-'));
@@ -59,7 +59,7 @@ async function startPostgresql() {
   const form = ['-D', data, '-U', 'postgres', '-A', 'trust', '--no-sync', '--no-locale'];
   execFileSync(join(programs, 'initdb'), form, { ...options, stdio: 'ignore' });
   const settings = [`unix_socket_directories=${directory}`, 'listen_addresses=', 'fsync=off'];
-  const args = ['-D', data, ...settings.flatMap((setting) => ['-c', setting])];
+  const args = ['-D', data, ...[...settings, ...more].flatMap((setting) => ['-c', setting])];
   const server = spawn(join(programs, 'postgres'), args, {
     ...options,
     stdio: ['ignore', 'ignore', 'pipe'],

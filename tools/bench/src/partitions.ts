@@ -1,10 +1,9 @@
 // How fast a group is balanced after a join and an exit, and what a settled one sends.
 import { setTimeout as sleep } from 'node:timers/promises';
 import { parseArgs } from 'node:util';
-import { Connection } from '../../../packages/client/src/connection/connection.ts';
 import { type Client, connect, type Hold } from '../../../packages/client/src/index.ts';
-import { FailoverStream } from '../../../packages/client/src/streams/failover-stream.ts';
 import { printRuntime } from './runtime.ts';
+import { sent } from './sent-requests.ts';
 import { startLockstep } from './sides.ts';
 
 const INSTANCES = 20;
@@ -15,18 +14,6 @@ const BALANCE_MS_MAX = 180_000;
 const { values } = parseArgs({
   options: { partitions: { type: 'string', default: '1000,10000' } },
 });
-
-const sent = { renewals: 0, others: 0 };
-const { call } = Connection.prototype;
-Connection.prototype.call = function (...words) {
-  sent.others += 1;
-  return Reflect.apply(call, this, words);
-};
-const { write } = FailoverStream.prototype;
-FailoverStream.prototype.write = function (request) {
-  sent['id' in request ? 'renewals' : 'others'] += 1;
-  write.call(this, request);
-};
 
 interface Instance {
   readonly client: Client;
