@@ -1,5 +1,4 @@
 // @module-tag release
-// @module-tag timed
 
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { Cluster, type Member } from '../support/cluster.ts';

@@ -1,4 +1,3 @@
-// @module-tag timed
 
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { monotonicNs } from '../../tools/checker/src/index.ts';

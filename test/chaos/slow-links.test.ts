@@ -1,5 +1,4 @@
 // @module-tag release
-// @module-tag timed
 
 // Real members behind a narrow link. The simulator's test of the same name checks the times.
 import { execFile } from 'node:child_process';

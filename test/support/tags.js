@@ -21,8 +21,6 @@ export const TAGS = {
   manual: "Runs the manual's programs. `.ci/all` repeats it with those of the last release.",
   system: 'Starts processes, or changes its own, although it is in a package.',
   first: 'Takes long, so it starts first.',
-  long: 'Has long cases, which only the search runs. Nothing chooses files by this tag.',
-  timed: 'Reports figures. Nothing chooses files by this tag.',
 };
 
 /**

@@ -1,5 +1,4 @@
 // @module-tag release
-// @module-tag long
 
 // A member records nothing when it catches up from a snapshot.
 import { expect, it, onTestFinished } from 'vitest';

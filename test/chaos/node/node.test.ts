@@ -1,5 +1,4 @@
 // @module-tag release
-// @module-tag long
 
 import { setTimeout as sleep } from 'node:timers/promises';
 import { expect, it, onTestFinished } from 'vitest';

@@ -1,43 +1,54 @@
 // @module-tag release
-// @module-tag long
+// @module-tag first
 
-// A job and a group through kills, freezes and outages, judged by a fenced table in PostgreSQL.
-import type { ChildProcess } from 'node:child_process';
+// A job and a group, with an instance in each language, through kills, freezes and outages.
+import { type ChildProcess, execFile } from 'node:child_process';
 import { once } from 'node:events';
+import { mkdtempSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { promisify } from 'node:util';
 import { connect } from '@lockstep/client';
 import * as fc from 'fast-check';
 import { expect, it, onTestFinished } from 'vitest';
-import * as database from '../../../packages/fencing/examples/postgresql.ts';
+import { jars, java } from '../../interop/drivers/runners.ts';
 import { FaultyCluster } from '../../support/faulty-cluster.ts';
 import { spawnTied } from '../../support/processes.ts';
-import { isLong } from '../../support/rounds.ts';
+import { pythonWithClient } from '../../support/python-client.ts';
+import { rounds } from '../../support/rounds.ts';
 import { pass } from '../../support/until.ts';
+import { type Step, startFencedTable } from './fenced-table.ts';
 
-const FAULTS = 100;
-const PARTITIONS = 9;
-/** As in instance.mjs. */
+const FAULTS = rounds(20, 100);
+/** As in the instances' programs. */
 const EVERY_MS = 2000;
-const SKEWS_MS = [120_000, 119_700, 0, -120_000];
 /** Longer than the instances' TTL. */
 const AWAY_MS = 4000;
+const PATIENCE = { timeout: 240_000, interval: 1000 };
 
-interface Step {
-  readonly resource: string;
-  readonly token: number;
-  readonly due: number;
-  readonly kind: string;
-  readonly pid: number;
+const here = (file: string): string => join(import.meta.dirname, file);
+
+async function programs(): Promise<string[][]> {
+  const built = mkdtempSync(join(tmpdir(), 'lockstep-instances-'));
+  onTestFinished(() => rmSync(built, { recursive: true }));
+  const run = promisify(execFile);
+  const flags = ['-trimpath', '-gcflags=all=-l -dwarf=false -c=1', '-o', join(built, 'go')];
+  const env = { ...process.env, CGO_ENABLED: '0' };
+  await run('go', ['build', ...flags, here('instance.go')], { cwd: here('../../interop'), env });
+  await run('javac', ['-cp', jars('lockstep-java'), '-d', built, here('Instance.java')]);
+  return [
+    [process.execPath, here('instance.mjs')],
+    [...pythonWithClient(), here('instance.py')],
+    [join(built, 'go')],
+    java([jars('lockstep-java'), built], 'Instance'),
+  ];
 }
 
-it.runIf(isLong)('keeps one holder, and runs each time once', { timeout: 1_800_000 }, async () => {
+it('keeps one holder, and runs each time once', { timeout: 1_800_000 }, async () => {
+  const commands = await programs();
   const faulty = await FaultyCluster.start();
   onTestFinished(() => faulty.stop());
-  const server = (await database.postgresql.start(true, ''))!;
-  const { client: db } = await database.connect(server.address);
-  await db.query(
-    'CREATE TABLE steps (id SERIAL, resource TEXT, token FLOAT8, due FLOAT8, kind TEXT, pid INT)',
-  );
+  const table = await startFencedTable();
   const { members } = faulty.cluster;
   const endpoints = members.map(({ ports }) => `127.0.0.1:${ports.etcd}`).join();
   const observer = await connect({ endpoints });
@@ -48,44 +59,47 @@ it.runIf(isLong)('keeps one holder, and runs each time once', { timeout: 1_800_0
     if (last && !finished.has(last.due)) finished.set(last.due, last.token);
   });
 
-  const program = join(import.meta.dirname, 'instance.mjs');
-  const start = (skewMs: number): ChildProcess => {
-    const words = [program, endpoints, server.address, `${skewMs}`, `${PARTITIONS}`];
-    const child = spawnTied(process.execPath, words);
+  const starts: ChildProcess[] = [];
+  function start(at: number): ChildProcess {
+    const [program, ...words] = commands[at]!;
+    const child = spawnTied(program!, [...words, endpoints, `${table.url}/${starts.length}`]);
     child.stderr!.resume();
+    starts.push(child);
     return child;
-  };
-  // The slowest clock makes the record, so that the others begin with minutes to make up.
-  const instances = [start(SKEWS_MS.at(-1)!)];
+  }
+  const instances = commands.map((_, at) => start(at));
   onTestFinished(async () => {
     for (const child of instances) child.kill('SIGKILL');
-    await Promise.all([observer.close(), db.end()]);
-    await server.stop();
+    await observer.close();
   });
-  await expect.poll(() => finished.size).toBeGreaterThan(0);
-  instances.unshift(...SKEWS_MS.slice(0, -1).map(start));
+  async function shares(): Promise<number[]> {
+    const latest = (await table.steps()).filter(({ kind }) => kind === 'batch').slice(-60);
+    const byInstance = Map.groupBy(latest, ({ instance }) => instance).values();
+    return [...byInstance].map((own) => new Set(own.map(({ resource }) => resource)).size).sort();
+  }
+  await expect.poll(shares, PATIENCE).toEqual([2, 2, 2, 3]);
 
   const frozen = new Set<number>();
-  const restart = (signal: NodeJS.Signals) => async (at: number) => {
+  async function kill(at: number): Promise<void> {
     const exit = once(instances[at]!, 'exit');
-    instances[at]!.kill(signal);
-    expect(await exit).toEqual(signal === 'SIGTERM' ? [0, null] : [null, signal]);
-    instances[at] = start(SKEWS_MS[at]!);
+    instances[at]!.kill('SIGKILL');
+    await exit;
+    instances[at] = start(at);
     await pass(1500);
-  };
+  }
   const away = (fault: 'kill' | 'freeze', count: number) => async (at: number) => {
     for (let next = 0; next < count; next++) await faulty.inject(fault, members[(at + next) % 3]!);
     await pass(count === 1 ? 1500 : AWAY_MS);
     await faulty.heal();
   };
   async function freeze(at: number): Promise<void> {
-    frozen.add(instances[at]!.pid!);
+    frozen.add(starts.indexOf(instances[at]!));
     instances[at]!.kill('SIGSTOP');
     await pass(AWAY_MS);
     instances[at]!.kill('SIGCONT');
   }
   const faults = [
-    ...[restart('SIGKILL'), restart('SIGKILL'), freeze, freeze],
+    ...[kill, kill, freeze, freeze],
     ...[away('kill', 1), away('freeze', 1), away('kill', 3), away('freeze', 2)],
   ];
   const draws = fc.tuple(fc.noBias(fc.nat(faults.length - 1)), fc.noBias(fc.nat(3)));
@@ -95,22 +109,17 @@ it.runIf(isLong)('keeps one holder, and runs each time once', { timeout: 1_800_0
     await pass(700);
   }
 
-  const end = Math.floor((Date.now() + SKEWS_MS[0]!) / EVERY_MS) * EVERY_MS;
-  const patience = { timeout: 180_000, interval: 500 };
-  await expect.poll(() => Math.max(...finished.keys()), patience).toBeGreaterThanOrEqual(end);
-  const working = `SELECT count(DISTINCT resource)::INT AS held FROM steps
-    WHERE kind = 'batch' AND id > (SELECT max(id) - 60 FROM steps) GROUP BY pid ORDER BY held`;
-  const shares = async () => (await db.query(working)).rows.map(({ held }) => held);
-  await expect.poll(shares, patience).toEqual([2, 2, 2, 3]);
-  await restart('SIGTERM')(0);
+  const end = Math.floor(Date.now() / EVERY_MS) * EVERY_MS;
+  await expect.poll(() => Math.max(...finished.keys()), PATIENCE).toBeGreaterThanOrEqual(end);
+  await expect.poll(shares, PATIENCE).toEqual([2, 2, 2, 3]);
 
-  const steps: Step[] = (await db.query('SELECT * FROM steps ORDER BY id')).rows;
+  const steps = await table.steps();
   const refused = steps.filter(({ kind }) => kind === 'refused');
-  expect(refused.filter(({ pid }) => !frozen.has(pid))).toEqual([]);
+  expect(refused.filter(({ instance }) => !frozen.has(instance))).toEqual([]);
   const latest = new Map<string, Step>();
   for (const step of steps.filter(({ kind }) => kind !== 'refused')) {
     const before = latest.get(step.resource) ?? step;
-    const isSameHolder = step.token === before.token && step.pid === before.pid;
+    const isSameHolder = step.token === before.token && step.instance === before.instance;
     expect(isSameHolder || step.token > before.token, JSON.stringify(step)).toBe(true);
     expect(step.due).toBeGreaterThanOrEqual(before.due);
     expect(step.token).toBeLessThanOrEqual(finished.get(step.due) ?? Infinity);

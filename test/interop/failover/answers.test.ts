@@ -1,5 +1,4 @@
 // @module-tag release
-// @module-tag long
 
 // Lockstep's Sentinel and Cluster ports beside a real Sentinel set and a real Redis Cluster.
 import { expect, it } from 'vitest';

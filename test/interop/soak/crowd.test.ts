@@ -1,5 +1,4 @@
 // @module-tag release
-// @module-tag long
 
 import { expect, it, onTestFinished } from 'vitest';
 import { isLong } from '../../support/rounds.ts';
