@@ -241,6 +241,18 @@ describe('attempts', () => {
     expect(hours()).toEqual([3]);
   });
 
+  it('leaves the orders of a burst with an instance that begins them one by one', () => {
+    const slow = Array.from({ length: 100 }, (_, job) =>
+      Object.assign(join('a', { every: 1000 }, `job-${job}`), { isFrozen: true, ending: undefined }),
+    );
+    world.pass(1000);
+    for (const instance of slow) {
+      instance.isFrozen = false;
+      world.pass(40);
+    }
+    expect(hours()).toEqual(Array(100).fill(1 / 3600));
+  });
+
   it('fails an attempt at its time limit', () => {
     const instance = hanging('a', { ...HOURLY, timeLimit: MINUTE, attempts: 1 });
     world.pass(HOUR + MINUTE - 1);
@@ -391,6 +403,13 @@ describe("other programs' keys", () => {
     join('b');
     world.pass(3 * HOUR);
     expect(hours()).toEqual([1, 2, 3]);
+  });
+
+  it('goes by the last time that such a library has run', () => {
+    world.put('report.job/record', { schedule: '0 0 * * 0-sun UTC', after: START, next: START + 1 });
+    join('a', { cron: '0 0 * * 0-sun', timeZone: 'UTC', missed: 'all' });
+    world.pass(14 * DAY);
+    expect(hours()).toEqual([4 * 24, 11 * 24]);
   });
 
   it('refuses a wrong offer, and a record that it does not understand', () => {

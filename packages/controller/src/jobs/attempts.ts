@@ -21,6 +21,7 @@ function useTime(draft: Draft, { due, reading = due, isManual }: Run): void {
 function begin(draft: Draft, run: Run, { token }: JobReport): void {
   const { wall: startedAt, steady: since } = draft.now;
   useTime(draft, run);
+  draft.fleet.noteBegun(run.owner, since);
   const fresh = { endedAt: undefined, error: undefined, exitCode: undefined };
   const attempt = run.attempt + 1;
   changeRun(draft, { ...run, ...fresh, outcome: 'running', attempt, token, startedAt, since });

@@ -51,9 +51,10 @@ export function finish(draft: Draft, run: Run, outcome: Run['outcome']): void {
   withdraw(draft);
 }
 
+/** A record without a reading is from 0.11.0, whose libraries go by `after` alone. */
 export const nextOf = (record: JobRecord, schedule: Schedule): Due =>
   record.reading === undefined
-    ? dueAt(schedule, record.next)
+    ? dueAt(schedule, schedule.next(record.after))
     : { time: record.next, reading: record.reading };
 
 /** No time up to `due` will get a new run. */

@@ -11,6 +11,8 @@ export class Fleet {
   readonly #runs = new Map<string, number>();
   /** By lease, which stands for a process. */
   readonly #slowUntil = new Map<bigint, number>();
+  /** When an owner that has runs last began one. */
+  readonly #begunAt = new Map<string, number>();
   #turn = 0;
 
   /** The runs that are given or running. */
@@ -27,6 +29,14 @@ export class Fleet {
       this.#ownerOf.set(job, owner);
       this.#count(owner, 1);
     }
+  }
+
+  noteBegun(owner: string, now: number): void {
+    if (this.#runs.has(owner)) this.#begunAt.set(owner, now);
+  }
+
+  begunAt(owner: string): number {
+    return this.#begunAt.get(owner) ?? 0;
   }
 
   noteSlow({ stored }: Offer<JobTerms>, now: number): void {
@@ -52,7 +62,9 @@ export class Fleet {
 
   #count(owner: string, step: number): void {
     const count = (this.#runs.get(owner) ?? 0) + step;
-    if (count === 0) this.#runs.delete(owner);
-    else this.#runs.set(owner, count);
+    this.#runs.set(owner, count);
+    if (count > 0) return;
+    this.#runs.delete(owner);
+    this.#begunAt.delete(owner);
   }
 }

@@ -4,13 +4,18 @@ import type { Run } from '../formats/job-record.ts';
 import { nameOf } from '../formats/keys.ts';
 import type { Due, Schedule } from '../time/schedule.ts';
 import { scheduledTime, takeRequest } from './calendar.ts';
-import { changeRun, type Draft, finish, hasReached, pass, withdraw } from './draft.ts';
+import { changeRun, type Draft, finish, hasReached, nextOf, pass, withdraw } from './draft.ts';
 
 /** Work that kills its process each time must not block the later runs. */
 const LOSSES_MAX = 10;
 const BACKOFF_MS_MAX = 600_000;
-/** An instance has this long to begin, and a millisecond more for each run that is under way. */
+/** An instance has this long to begin. */
 const PATIENCE_MS = 2000;
+/**
+ * For each run that is under way, it has a millisecond more, or this much while it keeps beginning
+ * others. Otherwise a burst on a slow machine would lose each order just before its turn.
+ */
+const BUSY_MS_PER_RUN = 50;
 /** An instance that has lost its hold gets no order for this long, unless it reports the end. */
 const LAST_REPORT_MS = 10_000;
 
@@ -25,7 +30,9 @@ function mayKeepOrder(draft: Draft, run: Run, schedule: Schedule | undefined): b
   const offer = available.find(({ id }) => id === run.instance);
   if (!offer || !schedule || !draft.order || !draft.report) return false;
   if (control.paused && !run.isManual) return false;
-  if (!hasReached(draft, (run.since ?? 0) + PATIENCE_MS + fleet.size)) return true;
+  const givenAt = run.since ?? 0;
+  const activeAt = Math.min(fleet.begunAt(run.owner), givenAt + BUSY_MS_PER_RUN * fleet.size);
+  if (!hasReached(draft, Math.max(givenAt, activeAt) + PATIENCE_MS + fleet.size)) return true;
   if (run.attempt === 0 && !run.isManual) {
     const due = scheduledTime(draft, schedule);
     if (due?.time !== run.due || due.skip) return false;
@@ -111,7 +118,7 @@ export function giveRun(draft: Draft, schedule: Schedule, shunned: string | unde
   }
   run ??= firstRun(draft, schedule);
   if (run === undefined) {
-    if (!draft.control.paused) draft.wake.wall = draft.record.next;
+    if (!draft.control.paused) draft.wake.wall = nextOf(draft.record, schedule).time;
     return;
   }
   // During a deploy, a time goes to an instance that has it in its own schedule.
