@@ -166,9 +166,12 @@ export class JobLedger {
 
   #checkRuns(due: number, beginning: number): void {
     const { attempts, asks } = this.timeOf(due);
-    const taken = (as: Outcome): number =>
-      attempts.filter(({ outcome, isTaken }) => isTaken && outcome === as).length;
-    const finished = taken('succeeded') + Math.floor(taken('failed') / this.plan.attempts);
+    let [finished, failures] = [0, 0];
+    for (const { outcome } of attempts.filter(({ isTaken }) => isTaken)) {
+      if (outcome === 'failed') failures += 1;
+      if (outcome !== 'succeeded' && failures < this.plan.attempts) continue;
+      [finished, failures] = [finished + 1, 0];
+    }
     const allowed = asks + Number(this.plan.periods.some((period) => due % period === 0));
     if (finished + beginning <= allowed || due >= this.resetFromMs) return;
     this.#fail('FinishedStaysFinished', `${due} gets run ${finished + beginning} of ${allowed}`);
