@@ -72,8 +72,8 @@ export const JOBS: readonly Mutant[] = [
     edits: [
       {
         file: `${SOURCES}/jobs/attempts.ts`,
-        find: 'useTime(draft, run); const fresh',
-        replace: 'const fresh',
+        find: '= draft.now; useTime(draft, run);',
+        replace: '= draft.now;',
       },
     ],
   },
