@@ -40,7 +40,7 @@ function fillSeats(
 }
 
 /**
- * Changes the instances' shares. Returns those that have one partition more than an even share.
+ * Changes the instances' shares. Returns those that get the remainder of an uneven division.
  * `extrasOf` is as in `Taker`.
  */
 export function replan(
@@ -91,8 +91,7 @@ export function replan(
     if (cap === 0) continue;
     takers.set(worker, { share, cap, barred: barred.get(worker)!, extras: extrasOf(offer.owner) });
   }
-  divide([...takers.values()], free, pinned);
+  const larger = divide([...takers.values()], free, pinned);
   for (const [worker, { share }] of takers) worker.share = share;
-  const even = Math.floor(partitions / workers.length);
-  return workers.filter(({ share }) => share.length === even + 1);
+  return [...takers].flatMap(([worker, taker]) => (larger.has(taker) ? worker : []));
 }

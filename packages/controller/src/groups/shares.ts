@@ -11,7 +11,10 @@ export interface Taker {
 }
 
 /** Even sizes, as far as the caps allow. The remainder goes to those with the fewest `extras`. */
-function sizesOf(takers: readonly Taker[], count: number): Map<Taker, number> {
+function sizesOf(
+  takers: readonly Taker[],
+  count: number,
+): { sizes: Map<Taker, number>; larger: Taker[] } {
   const sizes = new Map<Taker, number>();
   const open = takers.toSorted((a, b) => (a.cap === b.cap ? 0 : b.cap - a.cap));
   let left = count;
@@ -22,22 +25,25 @@ function sizesOf(takers: readonly Taker[], count: number): Map<Taker, number> {
   }
   open.sort((a, b) => a.extras - b.extras || b.share.length - a.share.length);
   for (const [at, taker] of open.entries()) sizes.set(taker, Math.ceil((left - at) / open.length));
-  return sizes;
+  return { sizes, larger: open.slice(0, open.length > 0 ? left % open.length : 0) };
 }
 
 /**
  * Gives out `free`, and then evens the shares. If a third taker joins [0,1,2,3] and [4,5,6], they
  * become [0,1,2], [4,5] and [3,6]. No partition in `pinned` moves, and none moves to a taker that
  * is barred from it while another could have it. Older takers come first, and give up first.
+ *
+ * Returns the takers that it has chosen for the remainder. Other groups must count exactly these as
+ * `extras`, or two groups would keep dodging each other.
  */
 export function divide(
   takers: readonly Taker[],
   free: readonly number[],
   pinned: ReadonlySet<number>,
-): void {
-  if (takers.length === 0) return;
+): Set<Taker> {
+  if (takers.length === 0) return new Set();
   const count = takers.reduce((sum, { share }) => sum + share.length, free.length);
-  const sizes = sizesOf(takers, count);
+  const { sizes, larger } = sizesOf(takers, count);
   const hasRoom = (taker: Taker): boolean => taker.share.length < sizes.get(taker)!;
   let short = takers.filter(hasRoom);
   function offer(partition: number): boolean {
@@ -65,4 +71,5 @@ export function divide(
     donor.share = kept;
   }
   for (const taker of takers) taker.share = Array.from(Uint32Array.from(taker.share).sort());
+  return new Set(larger);
 }
