@@ -118,6 +118,21 @@ describe('healthy instances', () => {
     expect(grants).toBe(0);
   });
 
+  it('move no remainder back and forth while another instance warms up', () => {
+    const terms = (at: number) => ({ owner: `web-${at}` });
+    for (const at of [0, 1]) join(1, terms(at), 'other');
+    settled(2, 9, terms);
+    const early = join(9);
+    pass(20 * SECOND);
+    early.crash();
+    pass(TTL + SECOND);
+    join(9);
+    pass(3 * SECOND);
+    grants = 0;
+    pass(20 * SECOND);
+    expect(grants).toBe(0);
+  });
+
   it.each([
     ['that stop first, by name', true, false],
     ['that start first, by name', true, true],
@@ -228,6 +243,17 @@ describe('work that fails everywhere', () => {
     expect([leastServed(all, 30 * MINUTE), grants]).toEqual([partitions - 1, 0]);
   });
 
+  it.each([2, 3, 5])('moves again once it has worked for long, with %i instances', (count) => {
+    const all = settled(count, count);
+    for (const one of all) one.fails = (partition) => partition === 0;
+    pass(5 * MINUTE);
+    for (const one of all) one.fails = () => false;
+    pass(11 * MINUTE);
+    all.find((one) => one.served().includes(0))!.fails = (partition) => partition === 0;
+    pass(5 * SECOND);
+    expect(servedBy(all)).toBe(count);
+  });
+
   it('is even again after an outage of the database that all share', () => {
     const all = settled(3, 12);
     for (const one of all) one.fails = () => true;
@@ -239,5 +265,19 @@ describe('work that fails everywhere', () => {
     pass(SECOND);
     expect(leastServed(all, 3 * MINUTE)).toBe(12);
     expect(sizes(all)).toEqual([4, 4, 4]);
+  });
+});
+
+describe('any value in the keys', () => {
+  const deep = '['.repeat(20_000) + ']'.repeat(20_000);
+  it.each([
+    ['an object', '{"toString":1}'],
+    ['a deep list', deep],
+  ])('leaves the group served, if an id in the standings is %s', (_, id) => {
+    const all = settled(2, 8);
+    const list = `[{"id":${id}},null]`;
+    const text = `{"format":"lockstep/1","instances":${list},"seats":${list}}`;
+    world.put('orders.group/standings', text);
+    expect(leastServed(all, 5 * SECOND)).toBe(8);
   });
 });

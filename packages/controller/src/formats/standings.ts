@@ -20,8 +20,9 @@ export interface Standing {
   sickUntil: number | undefined;
   /** How often it has been sick since it was last proven. */
   strikes: number;
-  /** The partitions that have failed at it. */
+  /** The partitions that have failed at it, and when the last one did. */
   barred: number[];
+  barredAt: number | undefined;
   /** From its offer, which is gone when they are needed. */
   name: string | undefined;
   ttl: number;
@@ -44,8 +45,10 @@ export interface Standings {
 
 const numbersIn = (value: unknown): number[] => listOf(value).filter((one) => isCount(one));
 
+const nameIn = (value: unknown): string | undefined => textOf(value, 1024);
+
 function mapOf<T>(value: unknown, read: (fields: Record<string, unknown>) => T): Map<string, T> {
-  return new Map(listOf(value).map((one) => [String(Object(one).id), read(Object(one))]));
+  return new Map(listOf(value).map((one) => [nameIn(Object(one).id) ?? '', read(Object(one))]));
 }
 
 export function standingsOf(stored: Stored | undefined): Standings {
@@ -62,7 +65,8 @@ export function standingsOf(stored: Stored | undefined): Standings {
       sickUntil: countOf(one.sickUntil),
       strikes: count(one.strikes),
       barred: numbersIn(one.barred),
-      name: textOf(one.name, 1024),
+      barredAt: countOf(one.barredAt),
+      name: nameIn(one.name),
       ttl: count(one.ttl),
     })),
     seats: mapOf(seats, (one) => ({

@@ -12,7 +12,7 @@ const ANSWER_MS = 3000;
 const SICK_MS = 10_000;
 /** A death at this age or less suggests a crash loop. */
 const EARLY_MS = 90_000;
-/** For this long the group remembers an early death, and the share of a named instance. */
+/** For this long the group remembers an early death, a failure, and the share of a named instance. */
 export const MEMORY_MS = 600_000;
 /** An instance that has failed more partitions is sick. */
 const BARRED_MAX = 1000;
@@ -46,6 +46,7 @@ export function newStanding(offer: GroupTerms, hasShare: boolean, now: number): 
     sickUntil: undefined,
     strikes: 0,
     barred: [],
+    barredAt: undefined,
     name: offer.instance,
     ttl: offer.ttl,
   };
@@ -140,7 +141,9 @@ function blame({ standing, report, share }: Instance, hopeless: Set<number>, now
   const failed = tried.filter((one) => (failures.get(one) ?? 0) > tolerated);
   if (failed.length === 0) return;
   const barred = [...new Set([...standing.barred, ...failed])];
-  standing.barred = barred.slice(0, BARRED_MAX);
+  const kept = barred.slice(0, BARRED_MAX);
+  if (kept.length > standing.barred.length) standing.barredAt = now;
+  standing.barred = kept;
   // Each partition that leaves is replaced, so failures that come one by one never cover a share.
   const isMany =
     barred.filter((one) => !hopeless.has(one)).length > Math.min(share.length, BARRED_MAX - 1);
@@ -162,7 +165,13 @@ export function judgeWork(instances: readonly Instance[], at: Moment): void {
   }
   const isAnyHealthy = instances.some(isHealthy);
   for (const { standing, share } of instances) {
-    if (standing.sickUntil === undefined) continue;
+    if (standing.sickUntil === undefined) {
+      // Otherwise a partition that once failed everywhere would never leave a broken instance.
+      if (standing.barred.length > 0 && at.hasReached((standing.barredAt ?? 0) + MEMORY_MS)) {
+        standing.barred = standing.barred.filter((one) => failing.has(one));
+      }
+      continue;
+    }
     const isOver =
       share.length === 0
         ? isAnyHealthy && at.hasReached(standing.sickUntil)
