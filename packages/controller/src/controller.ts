@@ -26,11 +26,12 @@ export class Controller {
   readonly #lockOfJob = new Map<Folder, ByteString>();
   readonly #expired = new Map<Folder, Set<string>>();
   #drains: readonly Drain[] = [];
+  /** At first, and after a drain has changed. One transaction may change thousands. */
+  #needsReview = true;
   #remaindersAt = 0;
 
   constructor(index: WorkIndex) {
     this.#index = index;
-    this.#reviewAll();
   }
 
   /** The changes that are not settled. */
@@ -45,7 +46,7 @@ export class Controller {
   changed(key: ByteString, subject: Folder | undefined, hasExpired: boolean): boolean {
     const folder = subject ?? (this.#jobOfLock.size > 0 ? this.#jobOfLock.get(key) : undefined);
     if (folder === undefined) return false;
-    if (folder === 'drains') this.#reviewAll();
+    if (folder === 'drains') this.#needsReview = true;
     else this.#agenda.add(folder);
     if (hasExpired && kindOf(folder) === 'group' && key.startsWith(folder + PART.offers)) {
       const ids = this.#expired.get(folder) ?? new Set();
@@ -56,6 +57,7 @@ export class Controller {
 
   /** Takes one step for each item, and may be left at any. Call `settled` for each change. */
   *steps(keys: Keys, now: Now): Generator<readonly [Folder, Change | undefined]> {
+    if (this.#needsReview) this.#reviewAll();
     if (this.#remainders.hasChanged && now.steady >= this.#remaindersAt) {
       this.#remainders.hasChanged = false;
       this.#remaindersAt = now.steady + REMAINDERS_MS;
@@ -82,6 +84,7 @@ export class Controller {
 
   /** How long until `steps` may have work, if no key changes. */
   waitMs(now: Now): number {
+    if (this.#needsReview) return 0;
     const ms = this.#remainders.hasChanged ? this.#remaindersAt - now.steady : Infinity;
     return Math.max(0, Math.min(ms, this.#agenda.waitMs(now)));
   }
@@ -109,6 +112,7 @@ export class Controller {
   }
 
   #reviewAll(): void {
+    this.#needsReview = false;
     this.#drains = this.#index.drains();
     for (const folder of this.#index.folders()) this.#agenda.add(folder);
   }

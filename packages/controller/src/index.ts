@@ -6,6 +6,7 @@ export {
   jobControlOf,
   NO_CONTROL,
   noteIn,
+  REQUESTS_MAX,
   type Request,
 } from './formats/job-control.ts';
 export { historyOf } from './formats/job-history.ts';

@@ -9,6 +9,7 @@ import {
   jobControlOf,
   nameOf,
   PART,
+  REQUESTS_MAX,
   type Request,
   type Schedule,
   storedSchedule,
@@ -35,7 +36,6 @@ import { type JobFacts, jobFactsOf } from './job-facts.ts';
 import { isAhead, jobView } from './job-view.ts';
 import type { WorkSource } from './source.ts';
 
-const REQUESTS_MAX = 100;
 const RANGE_RUNS_MAX = 10_000;
 /** The controller changes the key too, whenever it takes a request. */
 const TRIES_MAX = 10;

@@ -29,6 +29,9 @@ export interface JobControl {
   readonly reset?: true | undefined;
 }
 
+/** The admin port adds no more. Others are ignored, because one step may go through them all. */
+export const REQUESTS_MAX = 100;
+
 export const NO_CONTROL: JobControl = { requests: [] };
 
 function requestOf(fields: unknown): Request | undefined {
@@ -43,7 +46,9 @@ export function jobControlOf(stored: Stored | undefined): JobControl | undefined
   const { paused } = fields;
   return {
     paused: isFields(paused) ? noteIn(paused) : undefined,
-    requests: listOf(fields.requests).flatMap((one) => requestOf(one) ?? []),
+    requests: listOf(fields.requests)
+      .slice(0, REQUESTS_MAX)
+      .flatMap((one) => requestOf(one) ?? []),
     cancel: countOf(fields.cancel),
     reset: fields.reset === true || undefined,
   };

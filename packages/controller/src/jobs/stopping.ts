@@ -1,7 +1,7 @@
 // Work that was told to stop may hold the job's lock for a while. The libraries of 0.11.0 ignore
 // that lock, so a key stays in the queue of theirs until the work has ended.
 import { type ByteString, probe } from '@lockstep/model';
-import { parse, textOf, update } from '../formats/json.ts';
+import { countOf, parse, textOf, update } from '../formats/json.ts';
 import { type Folder, nameOf, PART } from '../formats/keys.ts';
 import type { Keys, Stored, Write } from '../store.ts';
 
@@ -32,7 +32,8 @@ export function stoppingWork(
     if (!lock?.startsWith(`${nameOf(folder)}/`) || keys.get(lock) === undefined) continue;
     if (hasRival) probe('old library waits for stopping work');
     const key = hasRival ? order.key : folder + PART.jobOrders + NOBODY;
-    const writes = update(key, keys.get(key), { due, attempt, ends: lock }, order.lease);
+    const value = { due: countOf(due), attempt: countOf(attempt), ends: lock };
+    const writes = update(key, keys.get(key), value, order.lease);
     return { lock, key, writes };
   }
   return undefined;

@@ -15,6 +15,8 @@ export interface Due {
 export const EVERY_MS = { min: 1000, max: 366 * 86_400_000 } as const;
 const AND = ' and ';
 const CACHED_MAX = 20_000;
+/** Enough for a hundred usual schedules. A key has room for so many that a step takes seconds. */
+const STORED_LENGTH_MAX = 4096;
 
 const cache = new Map<string, Schedule>();
 const same = (time: number): number => time;
@@ -56,7 +58,7 @@ export function scheduleOf(text: string): Schedule {
 /** For the text in a record, which any client may have written. */
 export function storedSchedule(text: string): Schedule | undefined {
   try {
-    return scheduleOf(text);
+    return text.length > STORED_LENGTH_MAX ? undefined : scheduleOf(text);
   } catch {
     return undefined;
   }
