@@ -111,6 +111,16 @@ describe('due times', () => {
     expect(record().schedule).toBe('0 3,5 * * * UTC');
   });
 
+  it('loses no time if the schedule changes between an order and its run', () => {
+    const old = join('old', { cron: '0 10-20 * * *', timeZone: 'Asia/Tokyo' });
+    old.isFrozen = true;
+    world.pass(HOUR);
+    join('new', { cron: '0 10-21 * * *', timeZone: 'Asia/Tokyo' });
+    old.isFrozen = false;
+    world.pass(2 * HOUR);
+    expect(hours()).toEqual([1, 2, 3]);
+  });
+
   it('does not run what a new schedule would have missed', () => {
     join('old', { cron: '0 0 1 6 *', timeZone: 'UTC' }).die();
     world.pass(5 * DAY + MINUTE);
@@ -243,7 +253,10 @@ describe('attempts', () => {
 
   it('leaves the orders of a burst with an instance that begins them one by one', () => {
     const slow = Array.from({ length: 100 }, (_, job) =>
-      Object.assign(join('a', { every: 1000 }, `job-${job}`), { isFrozen: true, ending: undefined }),
+      Object.assign(join('a', { every: 1000 }, `job-${job}`), {
+        isFrozen: true,
+        ending: undefined,
+      }),
     );
     world.pass(1000);
     for (const instance of slow) {
@@ -251,6 +264,12 @@ describe('attempts', () => {
       world.pass(40);
     }
     expect(hours()).toEqual(Array(100).fill(1 / 3600));
+  });
+
+  it.each([Number.MAX_SAFE_INTEGER, 2 ** 63])('keeps trying with %d attempts', (attempts) => {
+    join('a', { ...HOURLY, attempts }).ending = 'failed';
+    world.pass(HOUR + MINUTE);
+    expect(runs.map(({ attempt }) => attempt)).toEqual([1, 2, 3, 4]);
   });
 
   it('fails an attempt at its time limit', () => {
@@ -320,6 +339,15 @@ describe('an operator', () => {
     world.control('report', { paused: undefined });
     world.settle();
     expect(hours()).toEqual([1, 2, 3]);
+  });
+
+  it('runs the latest missed time once, if an operator has asked for it too', () => {
+    join('before').die();
+    world.pass(3 * HOUR + MINUTE);
+    world.control('report', { requests: [{ due: START + 3 * HOUR }] });
+    join('after');
+    world.pass(HOUR);
+    expect(hours()).toEqual([3, 4]);
   });
 
   it('stops a run, which is not repeated', () => {
@@ -406,7 +434,11 @@ describe("other programs' keys", () => {
   });
 
   it('goes by the last time that such a library has run', () => {
-    world.put('report.job/record', { schedule: '0 0 * * 0-sun UTC', after: START, next: START + 1 });
+    world.put('report.job/record', {
+      schedule: '0 0 * * 0-sun UTC',
+      after: START,
+      next: START + 1,
+    });
     join('a', { cron: '0 0 * * 0-sun', timeZone: 'UTC', missed: 'all' });
     world.pass(14 * DAY);
     expect(hours()).toEqual([4 * 24, 11 * 24]);

@@ -5,7 +5,7 @@ import type { Stored, Write } from '../store.ts';
 export type Fields = Readonly<Record<string, unknown>>;
 
 /** The last time that a `Date` can hold, less the longest way to a next due time. */
-const NUMBER_MAX = 8e15;
+export const NUMBER_MAX = 8e15;
 
 /** Marks the keys that the controller may delete by itself. */
 export const FORMAT = 'lockstep/1';

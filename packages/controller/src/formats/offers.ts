@@ -3,7 +3,7 @@ import { utf8Bytes } from '@lockstep/model';
 import type { Keys, Stored, Write } from '../store.ts';
 import { plainLine } from '../time/cron-line.ts';
 import { EVERY_MS, type Schedule, scheduleOf } from '../time/schedule.ts';
-import { type Fields, isCount, parse } from './json.ts';
+import { type Fields, isCount, NUMBER_MAX, parse } from './json.ts';
 import { type Folder, idAfter, type Kind, PART } from './keys.ts';
 
 export const PARTITIONS_MAX = 65_536;
@@ -86,7 +86,11 @@ export function jobTermsOf(bytes: Uint8Array): JobTerms {
     schedule: scheduleIn(fields),
     missed:
       MISSED.find((one) => one === missed) ?? fail('missed', "'latest', 'all' or 'none'", missed),
-    attempts: whole('attempts', attempts, 1, Number.MAX_SAFE_INTEGER, 'a whole number, 1 or more'),
+    // For no limit, programs give the largest number of their language. The record holds less.
+    attempts: Math.min(
+      whole('attempts', attempts, 1, Infinity, 'a whole number, 1 or more'),
+      NUMBER_MAX,
+    ),
     backoff: duration('backoff', backoff, 0),
     timeLimit: timeLimit === undefined ? undefined : duration('timeLimit', timeLimit, 1),
   };

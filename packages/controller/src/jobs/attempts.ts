@@ -5,15 +5,18 @@ import type { Run } from '../formats/job-record.ts';
 import type { JobReport } from '../formats/job-report.ts';
 import { nameOf } from '../formats/keys.ts';
 import { storedSchedule } from '../time/schedule.ts';
+import { scheduledTime } from './calendar.ts';
 import { changeRun, type Draft, finish, hasReached, pass } from './draft.ts';
 
 type Details = Partial<Pick<JobReport, 'error' | 'exitCode' | 'output'>>;
 
-/** A run that begins or is cancelled uses its time up. So does a request for the next due time. */
+/** A run that begins or is cancelled uses its time up. So does a request for the time to come. */
 function useTime(draft: Draft, { due, reading = due, isManual }: Run): void {
   const { after, next, schedule: text } = draft.record;
-  if (isManual ? due !== next : due <= after) return;
   const schedule = storedSchedule(text);
+  const isComing = (): boolean =>
+    due === next || (schedule !== undefined && due === scheduledTime(draft, schedule)?.time);
+  if (isManual ? !isComing() : due <= after) return;
   if (schedule) pass(draft, schedule, { time: due, reading });
   else draft.record = { ...draft.record, after: due };
 }

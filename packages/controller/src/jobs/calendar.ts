@@ -1,6 +1,6 @@
 // Keeps the record's schedule and next time right, and says which time is to run.
 import type { Request } from '../formats/job-control.ts';
-import type { Gap, JobRecord } from '../formats/job-record.ts';
+import type { Gap, JobRecord, Run } from '../formats/job-record.ts';
 import { type Due, dueAt, latestDue, type Schedule, storedSchedule } from '../time/schedule.ts';
 import { changeRun, type Draft, nextOf, pass, withdraw } from './draft.ts';
 
@@ -13,6 +13,10 @@ export function adoptSchedule(draft: Draft, schedule: Schedule): void {
   if (record.schedule === schedule.text && record.next > record.after) return;
   const after = Math.max(record.after, Math.min(now.wall, record.next - 1));
   pass(draft, schedule, dueAt(schedule, after));
+  // A reading of the former schedule would pass for other zone data, and `dueAfter` would skip.
+  const reread = (run: Run | undefined): Run | undefined =>
+    run?.reading === undefined ? run : { ...run, reading: schedule.readingAt(run.due) };
+  draft.record = { ...draft.record, run: reread(record.run), waiting: reread(record.waiting) };
 }
 
 /** The times of a restored job that may have run after the backup was made. */
@@ -53,7 +57,7 @@ export function scheduledTime(
   schedule: Schedule,
 ): (Due & { skip: boolean }) | undefined {
   const first = nextOf(record, schedule);
-  if (first.time > now.wall) return undefined;
+  if (first.time > now.wall || offers.length === 0) return undefined;
   const { missed } = offers.at(-1)!;
   const due = missed === 'all' ? first : latestDue(schedule, first, now.wall);
   return { ...due, skip: missed === 'none' && now.wall - due.time > LATE_MS_MAX };
