@@ -21,6 +21,7 @@ import { type CertificateFile, ownAlarms } from './own-alarms.ts';
 import type { ApiRoute } from './route.ts';
 import { spaceAlarms, tenantAlarms } from './tenants/limits.ts';
 import { viewForTenant } from './tenants/monitoring.ts';
+import { TenantAudit } from './tenants/tenant-audit.ts';
 import type { TenantCaller } from './tenants/tenant-scope.ts';
 import { TrafficSampler, type TrafficSamples, totalTraffic } from './traffic.ts';
 
@@ -74,6 +75,11 @@ export class ClusterMonitor {
   readonly #sampler = new TrafficSampler();
   readonly #received = new Map<MemberId, Received>();
   readonly #events: ClusterEvent[] = [];
+  /** Its lines are not remembered as events, of which there is room for only a few. */
+  readonly #tenantAudit = new TenantAudit((text, fields) => {
+    const [sequence, at] = [this.#sequence, this.wallMs];
+    this.#options.onEvent?.({ kind: 'audit', sequence, at, level: 'info', text }, fields);
+  });
   readonly #unsubscribe: () => void;
   readonly #checks: AlarmCheck[] = [];
   #follower: ((event: ClusterEvent) => void) | undefined;
@@ -180,9 +186,10 @@ export class ClusterMonitor {
   }
 
   readonly audit: Audit = (act) => {
-    const { action, caller } = act;
+    const { action, caller, tenant } = act;
     if (action === 'download snapshot') this.#lastSnapshotAt = this.#options.clock.wallMs();
-    this.record('audit', 'info', describeAct(act), { action, caller });
+    if (tenant !== undefined) this.#tenantAudit.record(tenant, act);
+    else this.record('audit', 'info', describeAct(act), { action, caller });
   };
 
   /** In ms since 1970; 0 if there was none. */
@@ -222,6 +229,7 @@ export class ClusterMonitor {
       this.record('alarm', 'info', `This process was paused or busy for at least ${seconds} s.`);
     }
     this.#ticks++;
+    this.#tenantAudit.tick();
     this.#traffic = this.#sampler.sample(instruments?.meters ?? new Map(), nowMs - this.#tickedMs);
     this.#tickedMs = nowMs;
     const busyMs = this.#options.busyMs?.() ?? 0;

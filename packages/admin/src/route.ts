@@ -13,6 +13,8 @@ export interface ApiRoute {
   readonly path: string;
   /** It confines `call.tenant` to that tenant's part. Other routes are closed to tenants. */
   readonly tenants?: true;
+  /** Also a tenant's acts go into the audit log. Its writes of ordinary data do not. */
+  readonly auditsTenants?: true;
   /** The largest body of a POST. Defaults to 64 KiB. */
   readonly bodyBytesMax?: number;
   /** Resolves to the JSON answer, or to undefined if it wrote the response itself. */
@@ -61,9 +63,10 @@ export function callRoute(
     const url = request.url ?? '';
     const query = new URLSearchParams(url.includes('?') ? url.slice(url.indexOf('?')) : '');
     const caller = callerOf(request);
+    const name = tenant?.rights().name;
     const record: ApiCall['audit'] = (act) => {
-      // A tenant's writes could push the administrators' acts out of the log.
-      if (tenant === undefined) audit?.({ ...act, caller });
+      if (name === undefined) audit?.({ ...act, caller });
+      else if (route.auditsTenants) audit?.({ ...act, caller, tenant: name });
     };
     try {
       const call = { query, body, caller, request, response, audit: record, skipsAcls };

@@ -64,6 +64,27 @@ describe('the cluster monitor', () => {
     }
   });
 
+  it("logs a bounded number of each tenant's acts, which push out no event", () => {
+    const logged: string[] = [];
+    const { world, a, monitor, lines } = watched({
+      onEvent: ({ kind, text }) => kind === 'audit' && logged.push(text),
+    });
+    const pause = (tenant?: string) =>
+      monitor(a).audit({ action: 'pause job', subject: 'x', caller: tenant ?? 'root', tenant });
+    const line = (caller: string) => `Audit: pause job "x" by ${caller}; no reason given`;
+    pause();
+    for (let count = 0; count < 300; count++) pause('pay');
+    pause('shop');
+    world.time.advance(60_000);
+    pause('pay');
+    expect(logged).toEqual([
+      ...[line('root'), ...Array(100).fill(line('pay')), line('shop')],
+      'Audit: tenant pay made 300 changes in the last minute; only the first 100 are logged',
+      line('pay'),
+    ]);
+    expect(lines(a).match(/Audit.*/g)).toEqual([line('root')]);
+  });
+
   it('raises and clears an alarm about the backup in the view that shows its cause', () => {
     const { a, monitor, alarms } = watched();
     const backup = { behindMs: 0, without: [] } as unknown as BackupView;

@@ -5,6 +5,8 @@ export interface AdministrativeAct {
   /** The object of the action. It may be text that a client supplied. */
   readonly subject: string;
   readonly caller: string;
+  /** Set if a tenant, and no administrator, did it to its own names. */
+  readonly tenant?: string | undefined;
   readonly reason?: string | undefined;
   /** Set if the request timed out and may still be applied. */
   readonly outcome?: 'unknown' | undefined;

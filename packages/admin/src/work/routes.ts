@@ -104,11 +104,18 @@ async function details(source: WorkSource, call: ApiCall): Promise<JobDetails> {
 export const workRoutes = (source: WorkSource): ApiRoute[] => [
   { method: 'GET', path: '/api/work', tenants: true, answer: (call) => sendList(source, call) },
   { method: 'GET', path: '/api/job', tenants: true, answer: (call) => details(source, call) },
-  { method: 'POST', path: '/api/job', tenants: true, answer: (call) => actOnJob(source, call) },
+  {
+    method: 'POST',
+    path: '/api/job',
+    tenants: true,
+    auditsTenants: true,
+    answer: (call) => actOnJob(source, call),
+  },
   {
     method: 'POST',
     path: '/api/drains',
     tenants: true,
+    auditsTenants: true,
     answer: (call) => actOnDrain(source, call),
   },
 ];
