@@ -51,7 +51,8 @@ const PATHS = pathsIn(VALUES).slice(1);
 function play(changes: (readonly [path: string[], odd: number])[], absent: string[] = []) {
   const values = JSON.parse(JSON.stringify(VALUES));
   for (const [path, odd] of changes) {
-    const parent = path.slice(0, -1).reduce((value, name) => value?.[name], values);
+    let parent = values;
+    for (const name of path.slice(0, -1)) parent = parent?.[name];
     if (typeof parent === 'object') parent[path.at(-1)!] = `odd ${odd}`;
   }
   const world = new World();
