@@ -1,4 +1,3 @@
-
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { monotonicNs } from '../../tools/checker/src/index.ts';
 import { Cluster, type Member } from '../support/cluster.ts';

@@ -28,7 +28,10 @@ const BENCHMARKS: Readonly<Record<string, Benchmark>> = {
     preset: ['--language', 'java', '--warm-up', '15'],
   },
   node: { script: './node/main.ts', summary: '@lockstep/node beside hashicorp/raft' },
-  jobs: { script: './jobs/main.ts', summary: 'How soon jobs start, and their rate beside db-scheduler' },
+  jobs: {
+    script: './jobs/main.ts',
+    summary: 'How soon jobs start, and their rate beside db-scheduler',
+  },
   partitions: { script: './partitions.ts', summary: "A group's balance after a join and an exit" },
   count: { script: './count/main.ts', summary: 'Instructions for each lock cycle' },
   scheduler: {
