@@ -17,7 +17,7 @@ export {
   EtcdServer,
   type EtcdServerSettings,
 } from './local/server.ts';
-export { encodeChange, workIndexOf, workKeysOf } from './local/work/keys.ts';
+export { workIndexOf, workKeysOf } from './local/work/keys.ts';
 export { WorkRunner } from './local/work/work-runner.ts';
 export {
   type EtcdData,

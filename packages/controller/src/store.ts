@@ -25,7 +25,7 @@ export interface Write {
   readonly lease?: bigint;
 }
 
-/** One transaction. It has no effect unless its conditions hold, so a former leader does no harm. */
+/** One transaction. Its conditions keep a former leader from doing harm. */
 export interface Change {
   /** These keys must still have these revisions. 0 stands for an absent key. */
   readonly expected: readonly (readonly [key: ByteString, modRevision: Revision])[];

@@ -9,7 +9,6 @@ export {
   type Restored,
   restore,
 } from './backup/restore.ts';
-export { CheckpointChanges } from './checkpoint/checkpoint-changes.ts';
 export { readConfiguration } from './checkpoint/configuration-format.ts';
 export type { Client, ClientDescription, Connection, Flow } from './clients/client.ts';
 export { Clients } from './clients/clients.ts';

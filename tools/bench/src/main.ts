@@ -30,7 +30,7 @@ const BENCHMARKS: Readonly<Record<string, Benchmark>> = {
   node: { script: './node/main.ts', summary: '@lockstep/node beside hashicorp/raft' },
   jobs: {
     script: './jobs/main.ts',
-    summary: 'How soon jobs start, and their rate beside db-scheduler',
+    summary: 'The start and the rate of jobs',
   },
   partitions: { script: './partitions.ts', summary: "A group's balance after a join and an exit" },
   count: { script: './count/main.ts', summary: 'Instructions for each lock cycle' },

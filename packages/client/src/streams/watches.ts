@@ -15,6 +15,8 @@ import type { Renewals } from './renewals.ts';
 const CHECK_INTERVAL_MS = 2000;
 /** The watch id of a reply that is about all watches of the stream. */
 const ALL_WATCHES = -1;
+/** Thousands at once would keep this client's other requests waiting until they time out. */
+const CREATING_MAX = 64;
 
 export interface WatchOptions {
   readonly range: KeyRange;
@@ -46,6 +48,8 @@ export class Watches {
   readonly #entries = new Map<number, Entry>();
   /** Ids in the order of their create requests, because a refusal does not name its watch. */
   #creating = new Set<number>();
+  /** The ids whose create requests are still to be sent on this stream. */
+  #unsent = new Set<number>();
   #lastId = 0;
   #checks: NodeJS.Timeout | undefined;
   #isProbing = false;
@@ -65,13 +69,15 @@ export class Watches {
     this.#entries.set(watchId, entry);
     this.#checks ??= clock.setInterval(() => this.#check(), CHECK_INTERVAL_MS);
     stream.start();
-    if (stream.isOpen) this.#create(watchId, entry);
+    this.#unsent.add(watchId);
+    this.#createMore();
     return {
       get isConnected() {
         return entry.isCreated && stream.isOpen;
       },
       cancel: () => {
-        if (this.#entries.delete(watchId)) stream.write({ cancel: { watchId } });
+        const wasSent = !this.#unsent.delete(watchId);
+        if (this.#entries.delete(watchId) && wasSent) stream.write({ cancel: { watchId } });
       },
     };
   }
@@ -82,18 +88,25 @@ export class Watches {
     this.#stream.stop();
   }
 
-  #create(watchId: number, entry: Entry): void {
-    const { range, deletesOnly } = entry.options;
-    const filters = deletesOnly ? [FILTER_PUTS] : [];
-    entry.isCreated = false;
-    this.#creating.add(watchId);
-    this.#stream.write({ create: { ...range, startRevision: entry.seen + 1, filters, watchId } });
+  #createMore(): void {
+    for (const watchId of this.#unsent) {
+      if (!this.#stream.isOpen || this.#creating.size >= CREATING_MAX) return;
+      const { options, seen } = this.#entries.get(watchId)!;
+      const filters = options.deletesOnly ? [FILTER_PUTS] : [];
+      this.#unsent.delete(watchId);
+      this.#creating.add(watchId);
+      this.#stream.write({
+        create: { ...options.range, startRevision: seen + 1, filters, watchId },
+      });
+    }
   }
 
   #opened(): (reply: WatchResponse) => void {
     const creating = new Set<number>();
     this.#creating = creating;
-    for (const [watchId, entry] of this.#entries) this.#create(watchId, entry);
+    this.#unsent = new Set(this.#entries.keys());
+    for (const entry of this.#entries.values()) entry.isCreated = false;
+    this.#createMore();
     // Replies on an earlier stream are dropped: the current one repeats them.
     return (reply) => creating === this.#creating && this.#receive(reply);
   }
@@ -103,6 +116,7 @@ export class Watches {
     if (reply.created) {
       [watchId = 0] = this.#creating;
       this.#creating.delete(watchId);
+      this.#createMore();
     } else if (watchId === ALL_WATCHES) {
       for (const entry of this.#entries.values()) {
         if (entry.isCreated) entry.seen = Math.max(entry.seen, reply.header.revision);
@@ -118,6 +132,7 @@ export class Watches {
         return;
       }
       this.#entries.delete(watchId);
+      this.#unsent.delete(watchId);
       entry.options.onEnd(reply.compactRevision > 0 ? undefined : refusalOf(failure));
     } else if (reply.events.length > 0) {
       entry.seen = reply.events.at(-1)!.kv.modRevision;

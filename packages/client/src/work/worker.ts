@@ -1,6 +1,6 @@
 // What `schedule` and `share` have in common: an instance checks its offer, holds it, and offers
 // itself again after a loss.
-import { randomBytes } from 'node:crypto';
+import { randomUUID } from 'node:crypto';
 import type { RecipeOptions } from '../api.ts';
 import { checkName, checkOptions } from '../arguments.ts';
 import { type Signal, Trigger } from '../async/trigger.ts';
@@ -81,7 +81,7 @@ export class Worker {
     await this.persist(stop, () => checkOffer(client.context, folder, value, stop));
     for (;;) {
       // With a new id, an order from before a loss gives this instance nothing.
-      const id = randomBytes(8).toString('hex');
+      const id = randomUUID().slice(-17).replace('-', '');
       const claim = { ...this.claim, names: [`${folder}instances/${id}`], value };
       const hold = await this.persist(stop, () => client.hold(claim, stop, true));
       const stopListening = stepDownOn(stop, hold);

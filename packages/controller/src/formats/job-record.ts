@@ -9,7 +9,7 @@ const OUTCOMES = [
 /** One due time, through all its attempts. */
 export interface Run {
   readonly due: number;
-  /** How many attempts have begun. `failures` and `stops` count two of the ways in which they end. */
+  /** How many attempts have begun. `failures` and `stops` count two of their endings. */
   readonly attempt: number;
   readonly failures: number;
   readonly stops: number;
@@ -23,7 +23,7 @@ export interface Run {
   readonly exitCode?: number | undefined;
   /** An operator asked for it. */
   readonly isManual?: true | undefined;
-  /** The rest is only in a run that is not finished. The id of the instance that it was given to: */
+  /** The rest is only in an unfinished run. The id of the instance that it was given to: */
   readonly instance?: string | undefined;
   /** The cluster time at which `outcome` last changed. */
   readonly since?: number | undefined;
@@ -103,7 +103,7 @@ export function jobRecordOf(bytes: Uint8Array): JobRecord | undefined {
   return { schedule, after, next, reading, run, waiting, last, gap };
 }
 
-/** A library of 0.11.0 would set `after` back to a manual run's time, so it must not see that run. */
+/** A library of 0.11.0 would set `after` back to a manual run's time, so that run is hidden. */
 export function jobRecordFields({ run, waiting, ...rest }: JobRecord): object {
   const [scheduled, manualRun] = run?.isManual ? [waiting, run] : [run, waiting];
   return { ...rest, readingOf: rest.next, run: scheduled, manualRun };

@@ -2,11 +2,11 @@
 import { type CronTimes, cronTimes } from './cron.ts';
 
 export interface Schedule extends CronTimes {
-  /** `every 60000 ms`, `30 2 * * * Europe/Berlin`, or several of these with ` and ` between them. */
+  /** `every 60000 ms`, `30 2 * * * Europe/Berlin`, or several of these joined by ` and `. */
   readonly text: string;
 }
 
-/** A due time, and what the zone's clocks show then, by the zone data of the member that chose it. */
+/** A due time, and what the zone's clocks show then, by the data of the member that chose it. */
 export interface Due {
   readonly time: number;
   readonly reading: number;

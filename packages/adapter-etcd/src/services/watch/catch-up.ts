@@ -35,6 +35,27 @@ export interface StretchRequest {
 /** Changes visited, matching or not, before yielding to other work. */
 const VISITS_MAX = 4000;
 
+/** A key with fewer new versions needs no scan of all changes. */
+const VERSIONS_MAX = 8;
+
+/** Visits the changes from `first` on, and at least those in the range. */
+function visitChanges(
+  state: StateView,
+  { range, first }: StretchRequest,
+  visit: (reference: HistoryReference) => boolean | undefined,
+): void {
+  if (range.single && first > state.compactedRevision(ETCD)) {
+    const versions = state
+      .versionsBefore(ETCD, range.from, state.revision + 1, VERSIONS_MAX)
+      .filter(({ revision }) => revision >= first);
+    if (versions.length < VERSIONS_MAX) {
+      versions.reverse().every((version) => visit(version) !== false);
+      return;
+    }
+  }
+  state.changesBetween(ETCD, first, state.revision, visit);
+}
+
 /** Collects the changes of a range from `first` on; `first` is not compacted. */
 export function readStretch(state: StateView, request: StretchRequest): Stretch {
   const { range, first } = request;
@@ -45,7 +66,7 @@ export function readStretch(state: StateView, request: StretchRequest): Stretch 
   let full = false;
   // A watcher may wait for a revision that this member has not reached.
   let next = Math.max(first, state.revision + 1);
-  state.changesBetween(ETCD, first, state.revision, (reference) => {
+  visitChanges(state, request, (reference) => {
     if (full && reference.revision !== current) {
       next = reference.revision;
       return false;
