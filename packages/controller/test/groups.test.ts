@@ -268,6 +268,37 @@ describe('work that fails everywhere', () => {
   });
 });
 
+describe('a transaction stays small', () => {
+  it('if each restart of a large group has a new name', () => {
+    for (let at = 0; at < 3; at++) {
+      const lease = world.grant();
+      const offer = { partitions: 65_536, instance: `pod-${at}`, ttl: 0, reports: true };
+      world.put(`orders.group/instances/p${at}`, offer, lease);
+      for (const answer of [1, 2, 3]) {
+        world.pass(SECOND);
+        world.put(`orders.group/reports/p${at}`, { answer });
+      }
+      world.settle();
+      world.endLease(lease, false);
+    }
+    world.settle();
+    const { seats } = world.json('orders.group/standings');
+    expect(seats.map(({ id }: { id: string }) => id)).toEqual(['pod-2']);
+  });
+
+  it('if thousands of orders and reports are left over', () => {
+    settled(1, 2);
+    const { changes } = world;
+    for (let at = 0; at < 1500; at++) {
+      world.put(`orders.group/to-x${at}`, { refused: '' }, 99n);
+      world.put(`orders.group/reports/x${at}`, {});
+    }
+    world.settle();
+    const left = ['to-x', 'reports/x'].flatMap((part) => world.under(`orders.group/${part}`));
+    expect([world.changes - changes, left]).toEqual([2, []]);
+  });
+});
+
 describe('any value in the keys', () => {
   const deep = '['.repeat(20_000) + ']'.repeat(20_000);
   it.each([

@@ -28,12 +28,15 @@ import {
   distrustAfter,
   type Instance,
   judgeWork,
+  limitSeats,
   MEMORY_MS,
   newStanding,
 } from './trust.ts';
 
 /** How often a new number of partitions looks whether the work on the old ones has ended. */
 const RECOUNT_MS = 100;
+/** A step deletes this many orders, and as many reports. The next step goes on. */
+const DELETES_MAX = 1000;
 
 export interface GroupContext {
   readonly remainders: Remainders;
@@ -71,7 +74,7 @@ export function stepGroup(
   }
   function done(): Step {
     const stale = keys.under(ofOrders).filter(({ key }) => !orders.has(idAfter(ofOrders, key)));
-    writes.push(...deleteOrders(stale));
+    writes.push(...deleteOrders(stale).slice(0, DELETES_MAX));
     for (const [id, [{ lease }, order]] of orders) {
       writes.push(...update(ofOrders + id, keys.get(ofOrders + id), order, lease));
     }
@@ -122,12 +125,12 @@ export function stepGroup(
     standings.instances.delete(id);
     depart(standings, standing, shareOf(id), expired?.has(id) === true, now);
   }
+  limitSeats(standings);
   const distrusted = gone.flatMap(([id, dead]) =>
     expired?.has(id) ? distrustAfter(standings, dead, now) : [],
   );
-  for (const { key } of keys.under(ofReports)) {
-    if (!ids.has(idAfter(ofReports, key))) writes.push({ key, text: undefined });
-  }
+  const unread = keys.under(ofReports).filter(({ key }) => !ids.has(idAfter(ofReports, key)));
+  for (const { key } of unread.slice(0, DELETES_MAX)) writes.push({ key, text: undefined });
   const instances = members.map((offer): Instance => {
     const share = distrusted.includes(offer.id) ? [] : shareOf(offer.id);
     const standing = standings.instances.get(offer.id) ?? newStanding(offer, share.length > 0, now);

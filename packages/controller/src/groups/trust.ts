@@ -1,7 +1,7 @@
 // How an instance earns its share, and loses it. docs/internals/controller.md has an example.
 import { probe } from '@lockstep/model';
 import type { GroupReport } from '../formats/group-plan.ts';
-import type { GroupTerms, Offer } from '../formats/offers.ts';
+import { type GroupTerms, type Offer, PARTITIONS_MAX } from '../formats/offers.ts';
 import { PROVEN, type Standing, type Standings } from '../formats/standings.ts';
 
 /** Between two levels. After a sickness it is longer, because work can take long to fail. */
@@ -18,6 +18,7 @@ export const MEMORY_MS = 600_000;
 const BARRED_MAX = 1000;
 /** A partition that has failed at this many healthy instances stays where it is. */
 const TRIES_MAX = 3;
+const SEATS_MAX = 1000;
 
 /** A live instance during a step. */
 export interface Instance {
@@ -87,11 +88,23 @@ export function depart(
   if (hasExpired && !isSilent) raiseWarmUp(standings, now - joinedAt, now);
   if (name === undefined || level < PROVEN || sickUntil !== undefined) return;
   if (partitions.length === 0) return;
+  standings.seats.delete(name);
   standings.seats.set(name, {
     partitions,
     leftAt: now,
     reservedUntil: now + (hasExpired ? 0 : ttl),
   });
+}
+
+/** Forgets the oldest seats. Names that never return would each leave a whole share behind. */
+export function limitSeats({ seats }: Standings): void {
+  let total = 0;
+  for (const { partitions } of seats.values()) total += partitions.length;
+  for (const [name, { partitions }] of seats) {
+    if (total <= PARTITIONS_MAX && seats.size <= SEATS_MAX) return;
+    seats.delete(name);
+    total -= partitions.length;
+  }
 }
 
 /** A dead instance keeps its lease for a while, so each level needs an answer to a question. */
