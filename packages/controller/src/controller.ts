@@ -3,6 +3,7 @@ import type { ByteString } from '@lockstep/model';
 import { Agenda } from './agenda.ts';
 import { type Drain, type Folder, idAfter, kindOf, PART } from './formats/keys.ts';
 import { Remainders } from './groups/remainders.ts';
+import { ReportCache } from './groups/report-cache.ts';
 import { stepGroup } from './groups/step.ts';
 import { Fleet } from './jobs/fleet.ts';
 import { stepJob } from './jobs/step.ts';
@@ -19,6 +20,7 @@ export class Controller {
   readonly #agenda = new Agenda();
   readonly #fleet = new Fleet();
   readonly #remainders = new Remainders();
+  readonly #reports = new ReportCache();
   /** These get no step until their change is settled. */
   readonly #writing = new Set<Folder>();
   /** The key of each running attempt's hold, both ways. */
@@ -46,6 +48,7 @@ export class Controller {
   changed(key: ByteString, subject: Folder | undefined, hasExpired: boolean): boolean {
     const folder = subject ?? (this.#jobOfLock.size > 0 ? this.#jobOfLock.get(key) : undefined);
     if (folder === undefined) return false;
+    this.#reports.forget(key);
     if (folder === 'drains') this.#needsReview = true;
     else this.#agenda.add(folder);
     if (hasExpired && kindOf(folder) === 'group' && key.startsWith(folder + PART.offers)) {
@@ -106,7 +109,8 @@ export class Controller {
       this.#drains,
       this.#expired.get(folder),
     ];
-    const step = stepGroup(keys, folder, now.steady, { remainders, drains, expired });
+    const cache = this.#reports;
+    const step = stepGroup(keys, folder, now.steady, { remainders, cache, drains, expired });
     if (step.change === undefined) this.#expired.delete(folder);
     return step;
   }

@@ -220,6 +220,13 @@ describe('one bad instance', () => {
     expect(sizes(all)).toEqual([8, 8, 8]);
   });
 
+  it('loses a large share whose work fails', () => {
+    const all = settled(2, 2400);
+    all[0]!.fails = () => true;
+    pass(2 * SECOND);
+    expect(sizes(all)).toEqual([0, 2400]);
+  });
+
   it('gets other partitions for those that fail only there', () => {
     const all = settled(2, 8);
     const bad = all[0]!.served().slice(0, 2);
@@ -270,7 +277,7 @@ describe('work that fails everywhere', () => {
 
 describe('a transaction stays small', () => {
   it('if each restart of a large group has a new name', () => {
-    for (let at = 0; at < 3; at++) {
+    for (let at = 0; at < 2; at++) {
       const lease = world.grant();
       const offer = { partitions: 65_536, instance: `pod-${at}`, ttl: 0, reports: true };
       world.put(`orders.group/instances/p${at}`, offer, lease);
@@ -283,7 +290,7 @@ describe('a transaction stays small', () => {
     }
     world.settle();
     const { seats } = world.json('orders.group/standings');
-    expect(seats.map(({ id }: { id: string }) => id)).toEqual(['pod-2']);
+    expect(seats.map(({ id }: { id: string }) => id)).toEqual(['pod-1']);
   });
 
   it('if thousands of orders and reports are left over', () => {

@@ -51,7 +51,7 @@ function failingAmong(members: readonly Member[]): number[] {
   );
   const hopeless = hopelessAt(healthy);
   const failing = members.flatMap(({ share, report: { failures } }) =>
-    failures.size === 0 ? [] : share.filter((one) => failures.has(one)),
+    share.filter((one) => failures.has(one)),
   );
   return ascending(healthy.length === 0 ? failing : failing.filter((one) => hopeless.has(one)));
 }

@@ -68,6 +68,7 @@ export function* groupView(source: WorkSource, folder: Folder): Sliced<GroupView
   const instances = members.map((member): InstanceView => {
     const { offer, share, report } = member;
     const state = instanceStateOf(facts, member, drains);
+    const failed = ascending(report.failures.partitions());
     return {
       id: offer.id,
       owner: offer.owner,
@@ -76,8 +77,8 @@ export function* groupView(source: WorkSource, folder: Folder): Sliced<GroupView
       state,
       partitions: ascending(share),
       held: held.get(member) ?? [],
-      failing: ascending(report.failures.keys()),
-      error: report.failures.size > 0 || state === 'sick' ? report.error : undefined,
+      failing: failed,
+      error: failed.length > 0 || state === 'sick' ? report.error : undefined,
       isOld: !offer.reports || undefined,
     };
   });

@@ -1,6 +1,6 @@
 // A group's plan, and its instances' reports. The libraries of 0.11.0 read and write the plan too.
 import type { Stored } from '../store.ts';
-import { countOf, isCount, isFields, parse, textOf } from './json.ts';
+import { countOf, type Fields, isCount, isFields, parse, textOf } from './json.ts';
 import { PARTITIONS_MAX } from './offers.ts';
 
 export interface Plan {
@@ -19,21 +19,40 @@ export function planOf(bytes: Uint8Array): Plan | undefined {
   return { partitions, shares: new Map(Object.entries(shares) as [string, number[]][]) };
 }
 
+/**
+ * For each partition whose work fails, how often it has failed in a row. It looks into the parsed
+ * report, because to list 65,536 fields takes longer than a whole step may.
+ */
+class Failures {
+  readonly #counts: Fields;
+
+  constructor(counts: unknown) {
+    this.#counts = isFields(counts) ? counts : {};
+  }
+
+  inARow(partition: number): number {
+    return countOf(this.#counts[partition]) ?? 0;
+  }
+
+  has(partition: number): boolean {
+    return this.inARow(partition) > 0;
+  }
+
+  partitions(): number[] {
+    const named = Object.keys(this.#counts).map(Number);
+    return named.filter((one) => isCount(one, PARTITIONS_MAX - 1) && this.has(one));
+  }
+}
+
 export interface GroupReport {
   /** The last `ask` that the instance has seen in its order. */
   readonly answer: number;
-  /** For each partition whose work fails, how often it has failed in a row. */
-  readonly failures: ReadonlyMap<number, number>;
+  readonly failures: Failures;
   readonly error: string | undefined;
 }
 
 export function groupReportOf(stored: Stored | undefined): GroupReport {
   const fields = parse(stored?.value) ?? {};
-  const failures = new Map<number, number>();
-  const counts = isFields(fields.failures) ? fields.failures : {};
-  for (const partition in counts) {
-    const count = countOf(counts[partition]);
-    if (count) failures.set(Number(partition), count);
-  }
+  const failures = new Failures(fields.failures);
   return { answer: countOf(fields.answer) ?? 0, failures, error: textOf(fields.error) };
 }

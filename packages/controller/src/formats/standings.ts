@@ -1,6 +1,7 @@
 // What the controller remembers of a group's instances. All times are cluster time.
 import type { Stored } from '../store.ts';
 import { countOf, FORMAT, isCount, isFields, listOf, parseMarked, textOf } from './json.ts';
+import { PARTITIONS_MAX } from './offers.ts';
 
 /** At this level an instance gets its whole share. */
 export const PROVEN = 3;
@@ -43,7 +44,8 @@ export interface Standings {
   warmUp: { readonly ms: number; readonly until: number } | undefined;
 }
 
-const numbersIn = (value: unknown): number[] => listOf(value).filter((one) => isCount(one));
+const numbersIn = (value: unknown): number[] =>
+  listOf(value).filter((one) => isCount(one, PARTITIONS_MAX - 1));
 
 const nameIn = (value: unknown): string | undefined => textOf(value, 1024);
 

@@ -15,14 +15,18 @@ function workersAmong(instances: readonly Instance[]): Instance[] {
   return ([healthy, answering].find(({ length }) => length > 0) ?? present).filter(isFirst);
 }
 
-/** Gives named instances their partitions back. Returns those that still wait for one. */
+function assign(holders: (Instance | undefined)[], share: readonly number[], to: Instance): void {
+  for (const partition of share) if (partition < holders.length) holders[partition] = to;
+}
+
+/** Gives named instances their partitions back. Marks those that still wait for one with 1. */
 function fillSeats(
   { seats, warmUp }: Standings,
   workers: readonly Instance[],
   holders: (Instance | undefined)[],
   at: Moment,
-): Set<number> {
-  const reserved = new Set<number>();
+): Uint8Array {
+  const reserved = new Uint8Array(holders.length);
   for (const [name, { partitions, leftAt, reservedUntil }] of seats) {
     // After a death, the next start may be part of a crash loop.
     const levelMin = Number(warmUp !== undefined && reservedUntil === leftAt);
@@ -31,9 +35,9 @@ function fillSeats(
     );
     if (heir) probe('named instance returns');
     if (heir || at.hasReached(leftAt + MEMORY_MS)) seats.delete(name);
-    for (const partition of partitions.filter((one) => one < holders.length)) {
-      if (heir) holders[partition] = heir;
-      else if (!at.hasReached(reservedUntil)) reserved.add(partition);
+    if (heir) assign(holders, partitions, heir);
+    else if (!at.hasReached(reservedUntil)) {
+      for (const partition of partitions) reserved[partition] = 1;
     }
   }
   return reserved;
@@ -52,7 +56,7 @@ export function replan(
 ): Instance[] {
   const workers = workersAmong(instances);
   const holders = new Array<Instance | undefined>(partitions).fill(undefined);
-  for (const worker of workers) for (const partition of worker.share) holders[partition] = worker;
+  for (const worker of workers) assign(holders, worker.share, worker);
   const reserved = fillSeats(standings, workers, holders, at);
   for (const instance of instances) instance.share = [];
 
@@ -60,19 +64,24 @@ export function replan(
   const top = workers.reduce((most, { standing }) => Math.max(most, standing.level), 0);
   const able = workers.filter(({ standing }) => standing.level > 0 || top === 0);
   const isAllSick = !workers.some(isHealthy);
-  const hopeless = hopelessAt(able);
-  const barred = new Map(
-    workers.map((one) => [one, new Set(isAllSick ? [] : one.standing.barred)]),
-  );
-  const [free, pinned]: [number[], Set<number>] = [[], new Set()];
-  for (const [partition, holder] of holders.entries()) {
-    const isBarred = holder !== undefined && barred.get(holder)!.has(partition);
-    if (holder && (!isBarred || hopeless.has(partition))) holder.share.push(partition);
-    else if (holder || !reserved.has(partition)) free.push(partition);
-    if (holder && (isAllSick || (isBarred && holder.report.failures.has(partition)))) {
-      probe('failing partition stays');
-      pinned.add(partition);
+  const hopeless = hopelessAt(isAllSick ? [] : able);
+  const barredAt = ({ standing }: Instance): readonly number[] =>
+    isAllSick ? [] : standing.barred;
+  const pinned = new Uint8Array(partitions);
+  for (const worker of workers) {
+    for (const partition of barredAt(worker)) {
+      if (holders[partition] !== worker) continue;
+      if (worker.report.failures.has(partition)) pinned[partition] = 1;
+      if (!hopeless.has(partition)) [holders[partition], reserved[partition]] = [undefined, 0];
     }
+  }
+  if (isAllSick && workers.length > 0) pinned.fill(1);
+  if (pinned.includes(1)) probe('failing partition stays');
+  const free: number[] = [];
+  for (let partition = 0; partition < partitions; partition++) {
+    const holder = holders[partition];
+    if (holder) holder.share.push(partition);
+    else if (reserved[partition] === 0) free.push(partition);
   }
 
   // Unless instances have died early, a new one inherits at once what another has left.
@@ -89,7 +98,7 @@ export function replan(
     // What has failed at a new instance is not replaced, or it would go through all partitions.
     const cap = Math.max(earned - lost, share.length + inherited);
     if (cap === 0) continue;
-    takers.set(worker, { share, cap, barred: barred.get(worker)!, extras: extrasOf(offer.owner) });
+    takers.set(worker, { share, cap, barred: barredAt(worker), extras: extrasOf(offer.owner) });
   }
   const larger = divide([...takers.values()], free, pinned);
   for (const [worker, { share }] of takers) worker.share = share;

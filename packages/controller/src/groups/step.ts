@@ -1,6 +1,6 @@
 // One step of a group: from its keys and the time to one transaction.
 import { type ByteString, fromByteString, utf8Text } from '@lockstep/model';
-import { groupReportOf, planOf } from '../formats/group-plan.ts';
+import { planOf } from '../formats/group-plan.ts';
 import { parseMarked, update } from '../formats/json.ts';
 import {
   type Drain,
@@ -22,6 +22,7 @@ import { standingsFields, standingsOf } from '../formats/standings.ts';
 import type { Keys, Step, Stored, Write } from '../store.ts';
 import { replan } from './planning.ts';
 import type { Remainders } from './remainders.ts';
+import type { ReportCache } from './report-cache.ts';
 import {
   climb,
   depart,
@@ -40,6 +41,7 @@ const DELETES_MAX = 1000;
 
 export interface GroupContext {
   readonly remainders: Remainders;
+  readonly cache: ReportCache;
   readonly drains: readonly Drain[];
   /** The ids of the instances whose lease has ended, as far as this leader has seen that. */
   readonly expired: ReadonlySet<string> | undefined;
@@ -51,7 +53,7 @@ export function stepGroup(
   keys: Keys,
   folder: Folder,
   now: number,
-  { remainders, drains, expired }: GroupContext,
+  { remainders, cache, drains, expired }: GroupContext,
 ): Step {
   const [planKey, standingsKey] = [folder + PART.plan, folder + PART.standings];
   const [storedPlan, storedStandings] = [keys.get(planKey), keys.get(standingsKey)];
@@ -136,13 +138,13 @@ export function stepGroup(
     const standing = standings.instances.get(offer.id) ?? newStanding(offer, share.length > 0, now);
     standings.instances.set(offer.id, standing);
     const isDrained = drains.some((drain) => isDrainedBy(drain, folder, offer));
-    const report = groupReportOf(keys.get(ofReports + offer.id));
+    const report = cache.read(keys.get(ofReports + offer.id));
     return { offer, standing, share, isDrained, report };
   });
 
   if (isManaged) {
     const at = { now, hasReached };
-    judgeWork(instances, at);
+    judgeWork(partitions!, instances, at);
     for (const instance of instances) climb(standings, instance, at);
     const extrasOf = (owner: string): number => remainders.of(owner, folder);
     const larger = replan(partitions!, instances, standings, extrasOf, at);

@@ -12,7 +12,7 @@ const ANSWER_MS = 3000;
 const SICK_MS = 10_000;
 /** A death at this age or less suggests a crash loop. */
 const EARLY_MS = 90_000;
-/** For this long the group remembers an early death, a failure, and the share of a named instance. */
+/** For this long the group remembers an early death, a failure, and a named instance's share. */
 export const MEMORY_MS = 600_000;
 /** An instance that has failed more partitions is sick. */
 const BARRED_MAX = 1000;
@@ -138,59 +138,70 @@ export function climb(
 
 /** The partitions that have failed at so many of these instances that no move would help. */
 export function hopelessAt(instances: readonly Pick<Instance, 'standing'>[]): Set<number> {
-  const tries = new Map<number, number>();
-  for (const { standing } of instances) {
-    for (const partition of standing.barred) tries.set(partition, (tries.get(partition) ?? 0) + 1);
-  }
+  const hopeless = new Set<number>();
+  const lists = instances.map(({ standing }) => standing.barred).filter(({ length }) => length > 0);
   const enough = Math.min(TRIES_MAX, instances.length);
-  return new Set([...tries].flatMap(([partition, count]) => (count >= enough ? partition : [])));
+  if (lists.length === 0 || lists.length < enough) return hopeless;
+  const tries = new Uint8Array(PARTITIONS_MAX);
+  for (const barred of lists) {
+    for (const partition of barred) {
+      tries[partition] = tries[partition]! + 1;
+      if (tries[partition] === enough) hopeless.add(partition);
+    }
+  }
+  return hopeless;
 }
 
 /** A proven instance may fail a partition once. If all its work fails, the instance is at fault. */
 function blame({ standing, report, share }: Instance, hopeless: Set<number>, now: number): void {
   const { failures } = report;
   const tolerated = standing.level === PROVEN ? 1 : 0;
-  const tried = share.filter((one) => !hopeless.has(one));
-  const failed = tried.filter((one) => (failures.get(one) ?? 0) > tolerated);
+  const failed: number[] = [];
+  for (const partition of share) {
+    if (failures.inARow(partition) <= tolerated || hopeless.has(partition)) continue;
+    if (failed.push(partition) === BARRED_MAX) break;
+  }
   if (failed.length === 0) return;
-  const barred = [...new Set([...standing.barred, ...failed])];
+  const barred =
+    standing.barred.length === 0 ? failed : [...new Set([...standing.barred, ...failed])];
   const kept = barred.slice(0, BARRED_MAX);
   if (kept.length > standing.barred.length) standing.barredAt = now;
   standing.barred = kept;
   // Each partition that leaves is replaced, so failures that come one by one never cover a share.
   const isMany =
     barred.filter((one) => !hopeless.has(one)).length > Math.min(share.length, BARRED_MAX - 1);
-  if (!isMany && !tried.every((one) => failures.has(one))) return;
+  if (!isMany && !share.every((one) => failures.has(one) || hopeless.has(one))) return;
   probe('instance is sick');
   standing.sickUntil = now + Math.min(SICK_MS * 2 ** Math.min(standing.strikes, 10), MEMORY_MS);
   standing.strikes += 1;
 }
 
 /** While all instances are sick, nothing moves, and only work that succeeds ends a sickness. */
-export function judgeWork(instances: readonly Instance[], at: Moment): void {
+export function judgeWork(partitions: number, instances: readonly Instance[], at: Moment): void {
   const hopeless = hopelessAt(instances.filter(isHealthy));
-  const failing = new Set<number>();
+  const failing = new Uint8Array(partitions);
+  const isFailing = (partition: number): boolean => failing[partition] === 1;
   for (const instance of instances) {
-    const { share, report } = instance;
-    if (report.failures.size === 0) continue;
-    for (const partition of share) if (report.failures.has(partition)) failing.add(partition);
-    if (instance.standing.sickUntil === undefined) blame(instance, hopeless, at.now);
+    const { share, report, standing } = instance;
+    const failed = share.filter((one) => report.failures.has(one));
+    for (const partition of failed) failing[partition] = 1;
+    if (failed.length > 0 && standing.sickUntil === undefined) blame(instance, hopeless, at.now);
   }
   const isAnyHealthy = instances.some(isHealthy);
   for (const { standing, share } of instances) {
     if (standing.sickUntil === undefined) {
       // Otherwise a partition that once failed everywhere would never leave a broken instance.
       if (standing.barred.length > 0 && at.hasReached((standing.barredAt ?? 0) + MEMORY_MS)) {
-        standing.barred = standing.barred.filter((one) => failing.has(one));
+        standing.barred = standing.barred.filter(isFailing);
       }
       continue;
     }
     const isOver =
       share.length === 0
         ? isAnyHealthy && at.hasReached(standing.sickUntil)
-        : !share.some((one) => failing.has(one));
+        : !share.some(isFailing);
     if (!isOver) continue;
-    standing.barred = standing.barred.filter((one) => failing.has(one));
+    standing.barred = standing.barred.filter(isFailing);
     [standing.sickUntil, standing.askedAt, standing.isSilent] = [undefined, undefined, undefined];
     [standing.level, standing.levelAt] = [0, at.now];
   }

@@ -230,7 +230,7 @@ export const GROUPS: readonly Mutant[] = [
     edits: [
       {
         file: `${SOURCES}/groups/planning.ts`,
-        find: 'reserved.add(partition);',
+        find: 'reserved[partition] = 1;',
         replace: 'void partition;',
       },
     ],
