@@ -2,7 +2,7 @@
 import { waitFor } from '../async/wait.ts';
 import type { KeyHold } from '../recipes/hold.ts';
 import { ERROR_LENGTH_MAX, messageOf } from './attempt.ts';
-import type { Worker } from './worker.ts';
+import { PAUSE_MS, type Worker } from './worker.ts';
 
 const INTERVAL_MS = 250;
 /** The cluster makes no use of a higher count, so work that keeps failing causes no reports. */
@@ -27,7 +27,11 @@ export class GroupReport {
         await worker.persist(offer.stopping, () => offer.commit([write]));
         await waitFor(INTERVAL_MS, offer.stopping);
       } catch (error) {
-        if (!offer.stopping.aborted) worker.warn('cannot report to the cluster', error);
+        if (offer.stopping.aborted) return;
+        worker.warn('cannot report to the cluster', error);
+        // The cluster asks only once, and gives no partitions until it has the answer.
+        await waitFor(PAUSE_MS, offer.stopping).catch(() => undefined);
+        this.#queue();
       }
     };
   }
