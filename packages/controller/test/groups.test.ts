@@ -261,6 +261,21 @@ describe('work that fails everywhere', () => {
     expect(servedBy(all)).toBe(count);
   });
 
+  it('does not pile up at the instance that failed last, which may never recover', () => {
+    const all = settled(3, 12);
+    for (const one of all) {
+      one.fails = () => true;
+      pass(3 * SECOND);
+    }
+    pass(MINUTE);
+    grants = 0;
+    pass(20 * MINUTE);
+    expect(grants).toBe(0);
+    for (const one of all.slice(0, 2)) one.fails = () => false;
+    pass(SECOND);
+    expect(leastServed(all, 3 * MINUTE)).toBeGreaterThanOrEqual(8);
+  });
+
   it('is even again after an outage of the database that all share', () => {
     const all = settled(3, 12);
     for (const one of all) one.fails = () => true;

@@ -44,7 +44,7 @@ export interface GroupFacts {
 export const ascending = (numbers: Iterable<number>): number[] =>
   Array.from(Uint32Array.from(numbers).sort());
 
-/** While every instance is sick, nothing moves, so each failure counts. */
+/** While every instance is sick, no move would help, so each failure counts. */
 function failingAmong(members: readonly Member[]): number[] {
   const healthy = members.flatMap(({ standing }) =>
     standing && !standing.isSilent && standing.sickUntil === undefined ? { standing } : [],

@@ -19,6 +19,8 @@ export interface Standing {
   isSilent: true | undefined;
   /** All its work has failed. It gets a new trial at this time. */
   sickUntil: number | undefined;
+  /** When it got partitions although it was sick, because all instances were. */
+  givenAt: number | undefined;
   /** How often it has been sick since it was last proven. */
   strikes: number;
   /** The partitions that have failed at it, and when the last one did. */
@@ -65,6 +67,7 @@ export function standingsOf(stored: Stored | undefined): Standings {
       askedAt: countOf(one.askedAt),
       isSilent: one.isSilent === true || undefined,
       sickUntil: countOf(one.sickUntil),
+      givenAt: countOf(one.givenAt),
       strikes: count(one.strikes),
       barred: numbersIn(one.barred),
       barredAt: countOf(one.barredAt),

@@ -58,12 +58,16 @@ export function replan(
   const holders = new Array<Instance | undefined>(partitions).fill(undefined);
   for (const worker of workers) assign(holders, worker.share, worker);
   const reserved = fillSeats(standings, workers, holders, at);
+  const idle = workers.filter(({ share }) => share.length === 0);
   for (const instance of instances) instance.share = [];
 
   // The most trusted have no cap, so that every partition has a taker.
   const top = workers.reduce((most, { standing }) => Math.max(most, standing.level), 0);
   const able = workers.filter(({ standing }) => standing.level > 0 || top === 0);
   const isAllSick = !workers.some(isHealthy);
+  // They share evenly. Otherwise the last one to fail would keep everything, and if it stayed
+  // broken, no other could show that it has recovered.
+  const isOutage = isAllSick && workers.some(({ standing }) => !standing.isSilent);
   const hopeless = hopelessAt(isAllSick ? [] : able);
   const barredAt = ({ standing }: Instance): readonly number[] =>
     isAllSick ? [] : standing.barred;
@@ -75,7 +79,7 @@ export function replan(
       if (!hopeless.has(partition)) [holders[partition], reserved[partition]] = [undefined, 0];
     }
   }
-  if (isAllSick && workers.length > 0) pinned.fill(1);
+  if (isAllSick && !isOutage && workers.length > 0) pinned.fill(1);
   if (pinned.includes(1)) probe('failing partition stays');
   const free: number[] = [];
   for (let partition = 0; partition < partitions; partition++) {
@@ -94,7 +98,8 @@ export function replan(
     const room = standing.level === top || standing.strikes + lost > 0 ? 0 : fair - share.length;
     const inherited = Math.max(0, Math.min(inheritance, room));
     inheritance -= inherited;
-    const earned = standing.level === top ? Infinity : capOf(standing.level, partitions, fair);
+    const hasCap = standing.level < top && !isOutage;
+    const earned = hasCap ? capOf(standing.level, partitions, fair) : Infinity;
     // What has failed at a new instance is not replaced, or it would go through all partitions.
     const cap = Math.max(earned - lost, share.length + inherited);
     if (cap === 0) continue;
@@ -102,5 +107,7 @@ export function replan(
   }
   const larger = divide([...takers.values()], free, pinned);
   for (const [worker, { share }] of takers) worker.share = share;
+  for (const { standing, share } of idle)
+    if (isOutage && share.length > 0) standing.givenAt = at.now;
   return [...takers].flatMap(([worker, taker]) => (larger.has(taker) ? worker : []));
 }

@@ -45,6 +45,7 @@ export function newStanding(offer: GroupTerms, hasShare: boolean, now: number): 
     askedAt: undefined,
     isSilent: undefined,
     sickUntil: undefined,
+    givenAt: undefined,
     strikes: 0,
     barred: [],
     barredAt: undefined,
@@ -176,7 +177,7 @@ function blame({ standing, report, share }: Instance, hopeless: Set<number>, now
   standing.strikes += 1;
 }
 
-/** While all instances are sick, nothing moves, and only work that succeeds ends a sickness. */
+/** While all instances are sick, each has a share, and only work that succeeds ends a sickness. */
 export function judgeWork(partitions: number, instances: readonly Instance[], at: Moment): void {
   const hopeless = hopelessAt(instances.filter(isHealthy));
   const failing = new Uint8Array(partitions);
@@ -196,10 +197,12 @@ export function judgeWork(partitions: number, instances: readonly Instance[], at
       }
       continue;
     }
+    // Work that it has only just got has had no time to fail.
+    const triedAt = standing.givenAt === undefined ? 0 : standing.givenAt + LEVEL_MS_AFTER_SICKNESS;
     const isOver =
       share.length === 0
         ? isAnyHealthy && at.hasReached(standing.sickUntil)
-        : !share.some(isFailing);
+        : !share.some(isFailing) && at.hasReached(triedAt);
     if (!isOver) continue;
     standing.barred = standing.barred.filter(isFailing);
     [standing.sickUntil, standing.askedAt, standing.isSilent] = [undefined, undefined, undefined];
