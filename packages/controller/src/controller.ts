@@ -12,11 +12,16 @@ import type { WorkIndex } from './work-index.ts';
 
 /** After a refused write, such as in a full cluster. */
 const RETRY_MS = 1000;
+/** After a step has thrown. */
+const FAULT_MS = 60_000;
 /** Groups look at each other's remainders at most this often. */
 const REMAINDERS_MS = 1000;
 
+export type OnFault = (folder: Folder, error: unknown) => void;
+
 export class Controller {
   readonly #index: WorkIndex;
+  readonly #onFault: OnFault | undefined;
   readonly #agenda = new Agenda();
   readonly #fleet = new Fleet();
   readonly #remainders = new Remainders();
@@ -32,8 +37,13 @@ export class Controller {
   #needsReview = true;
   #remaindersAt = 0;
 
-  constructor(index: WorkIndex) {
+  /**
+   * Clients write the keys that a step reads. With `onFault`, a step that throws holds up only its
+   * own job or group, instead of ending one leader after another.
+   */
+  constructor(index: WorkIndex, onFault?: OnFault) {
     this.#index = index;
+    this.#onFault = onFault;
   }
 
   /** The changes that are not settled. */
@@ -68,10 +78,7 @@ export class Controller {
     }
     for (const folder of this.#agenda.due(now)) {
       if (this.#writing.has(folder)) continue;
-      const isJob = kindOf(folder) === 'job';
-      const { change, wake } = isJob
-        ? this.#job(keys, folder, now)
-        : this.#group(keys, folder, now);
+      const { change, wake } = this.#step(keys, folder, now);
       this.#agenda.plan(folder, wake);
       if (change) this.#writing.add(folder);
       yield [folder, change];
@@ -90,6 +97,17 @@ export class Controller {
     if (this.#needsReview) return 0;
     const ms = this.#remainders.hasChanged ? this.#remaindersAt - now.steady : Infinity;
     return Math.max(0, Math.min(ms, this.#agenda.waitMs(now)));
+  }
+
+  #step(keys: Keys, folder: Folder, now: Now): Step {
+    try {
+      if (kindOf(folder) === 'job') return this.#job(keys, folder, now);
+      return this.#group(keys, folder, now);
+    } catch (error) {
+      if (this.#onFault === undefined) throw error;
+      this.#onFault(folder, error);
+      return { wake: { steady: now.steady + FAULT_MS } };
+    }
   }
 
   #job(keys: Keys, folder: Folder, now: Now): Step {

@@ -1,6 +1,7 @@
 // Any client can write these keys. An exception in a step would end one leader after another.
 import * as fc from 'fast-check';
 import { expect, it, vi } from 'vitest';
+import { Controller } from '../src/controller.ts';
 import { jobControlOf } from '../src/formats/job-control.ts';
 import { storedSchedule } from '../src/time/schedule.ts';
 import { WorkIndex } from '../src/work-index.ts';
@@ -98,4 +99,18 @@ it('reads the drains once, however many of them one transaction changes', () => 
   for (let at = 0; at < 100; at++) world.put(`~drained/${at}`, {});
   world.settle();
   expect(drains).toHaveBeenCalledOnce();
+});
+
+it('holds up only the job whose step throws', () => {
+  const [index, world] = [new WorkIndex(), new World()];
+  for (const name of ['bad', 'good']) {
+    world.put(`${name}.job/instances/a`, { every: 1000 }, world.grant());
+    index.note(`${name}.job/instances/a`, 1);
+  }
+  const { get } = world;
+  world.get = (key) => (key.startsWith('bad') ? JSON.parse('') : get(key));
+  const onFault = vi.fn();
+  const steps = [...new Controller(index, onFault).steps(world, world.now)];
+  expect(steps.flatMap(([folder, change]) => (change ? folder : []))).toEqual(['good.job/']);
+  expect(onFault.mock.calls).toEqual([['bad.job/', expect.any(SyntaxError)]]);
 });

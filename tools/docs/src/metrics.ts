@@ -60,7 +60,7 @@ async function scrapeAdminPort(replica: Replica): Promise<string> {
     ...protocolMetrics(replica, []),
     ...clusterMetrics(monitor, '.'),
     ...lockMetrics(new LockMonitor(replica, [])),
-    ...new WorkMonitor(workSourceOf(replica), nodeClock).metrics(),
+    ...new WorkMonitor(workSourceOf(replica), nodeClock, console.error).metrics(),
   ]);
   return metrics.text().finally(() => monitor.close());
 }
@@ -68,7 +68,9 @@ async function scrapeAdminPort(replica: Replica): Promise<string> {
 async function scrapeTenants(replica: Replica): Promise<string> {
   const metrics = new Metrics(replica);
   metrics.includeAboutTenants(tenantMetrics(replica, nodeClock));
-  metrics.includeAboutTenants(new WorkMonitor(workSourceOf(replica), nodeClock).namedMetrics());
+  metrics.includeAboutTenants(
+    new WorkMonitor(workSourceOf(replica), nodeClock, console.error).namedMetrics(),
+  );
   return (await metrics.textWithTenants()).replace(
     /^# HELP (?!lockstep_(tenant|job|group)_).*$/gm,
     '',

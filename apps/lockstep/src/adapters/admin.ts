@@ -117,7 +117,9 @@ export function adminContents(
   );
   member.monitor.addCheck(() => longHolds.tick());
   const workSource = workSourceOf(replica);
-  const work = new WorkMonitor(workSource, ADAPTER_PORTS.clock);
+  const work = new WorkMonitor(workSource, ADAPTER_PORTS.clock, (error) =>
+    member.log.error(`The survey of jobs and groups failed; please report this: ${error}`),
+  );
   member.monitor.addCheck(() => work.tick());
   metrics.include(work.metrics());
   metrics.includeAboutTenants(work.namedMetrics());

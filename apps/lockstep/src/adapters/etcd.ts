@@ -34,9 +34,9 @@ export const etcd: Registration = {
     const graceMs = isByCount ? REVISION_MODE_GRACE_MS : 0;
     return {
       open: (member) => open(member, meter, jwt),
-      startBackground({ replica }) {
+      startBackground({ replica, log }) {
         const compaction = new AutoCompaction({ replica, clock: nodeClock, graceMs });
-        const work = startWork(replica);
+        const work = startWork(replica, log);
         return { close: (done) => work.close(() => compaction.close(done)) };
       },
     };

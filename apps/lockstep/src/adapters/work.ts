@@ -1,14 +1,17 @@
 // Joins the etcd adapter, which runs the controller of jobs and groups, to the admin port.
 import { etcdAdapter, WorkRunner, workIndexOf, workKeysOf } from '@lockstep/adapter-etcd';
 import type { WorkSource } from '@lockstep/admin';
-import type { Replica } from '@lockstep/replica';
+import { keyText, type Replica } from '@lockstep/replica';
 import { nodeClock } from '../member/node-ports.ts';
 
 /** The admin port opens before the background work starts. */
 const runners = new WeakMap<Replica, WorkRunner>();
 
-export const startWork = (replica: Replica): WorkRunner =>
-  runners.getOrInsert(replica, new WorkRunner({ replica, clock: nodeClock }));
+export function startWork(replica: Replica, log: { error(text: string): void }): WorkRunner {
+  const onFault = (folder: string, error: unknown): void =>
+    log.error(`The controller skips ${keyText(folder)} for a minute; please report this: ${error}`);
+  return runners.getOrInsert(replica, new WorkRunner({ replica, clock: nodeClock, onFault }));
+}
 
 export const workSourceOf = (replica: Replica): WorkSource => ({
   replica,

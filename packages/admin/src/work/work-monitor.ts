@@ -11,17 +11,21 @@ import { NOTHING, type Survey, surveyWork } from './survey.ts';
 const SLICE_MS = 3;
 const PAUSE_MS = 20;
 const REST_TICKS = 4;
+const FAULT_TICKS = 60;
 /** After a long survey the rest is longer, so that surveys take at most a fiftieth of the time. */
 const WORK_MS_PER_TICK = 20;
 
 export class WorkMonitor {
   readonly #source: WorkSource;
   readonly #clock: Clock;
+  readonly #onFault: (error: unknown) => void;
   #restTicks = 0;
   #seen = NOTHING;
   #alarms: Alarm[] = [];
 
-  constructor(source: WorkSource, clock: Clock) {
+  /** Clients write what a survey reads, so one that throws must not end every member. */
+  constructor(source: WorkSource, clock: Clock, onFault: (error: unknown) => void) {
+    this.#onFault = onFault;
     this.#source = source;
     this.#clock = clock;
   }
@@ -47,6 +51,15 @@ export class WorkMonitor {
   readonly #current = (): Survey => (this.#source.replica.inContact ? this.#seen : NOTHING);
 
   #advance(survey: Sliced<Survey>, spentMs: number): void {
+    try {
+      this.#slice(survey, spentMs);
+    } catch (error) {
+      this.#restTicks = FAULT_TICKS;
+      this.#onFault(error);
+    }
+  }
+
+  #slice(survey: Sliced<Survey>, spentMs: number): void {
     const endAt = this.#clock.monotonicMs() + SLICE_MS;
     do {
       const { done, value } = survey.next();

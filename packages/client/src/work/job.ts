@@ -71,13 +71,14 @@ async function obey(
     onAbort(one, () => unwanted.abort()),
   );
   let hold: KeyHold | undefined;
-  let hasReported = false;
+  let [hasBegun, hasReported] = [false, false];
   try {
     const held = await worker.lock(worker.name, unwanted);
     hold = held;
     cleanups.push(stepDownOn(order.outdated, held), stepDownOn(worker.stop, held));
     onLoss(held, (error) => worker.warn(`has lost its hold in ${what()}`, error));
     await held.run(async ({ token }) => {
+      hasBegun = true;
       const running = { outcome: 'running', token, lock: held.key };
       const begun = await report(worker, order.revision, running);
       if (begun === undefined) return;
@@ -89,6 +90,8 @@ async function obey(
       return await end(order.revision, 0, { outcome: 'failed', result: error });
     }
     if (!(error instanceof LockLostError)) throw error;
+    // Without a report, a lone instance would keep this order, and never take it up again.
+    if (!hasBegun && !unwanted.aborted) return await end(order.revision, 0, { outcome: 'lost' });
   } finally {
     for (const cleanup of cleanups) cleanup();
   }

@@ -1,4 +1,4 @@
-import { type Change, Controller, type Folder, type Now } from '@lockstep/controller';
+import { type Change, Controller, type Folder, type Now, type OnFault } from '@lockstep/controller';
 import { type Clock, SINCE, type Timer } from '@lockstep/model';
 import type { Replica } from '@lockstep/replica';
 import type { Failure } from '../../procedures/outcome.ts';
@@ -14,6 +14,12 @@ const SLICE_MS = 4;
 const SLICE_STEPS = 500;
 const UNSETTLED_MAX = 500;
 
+interface WorkRunnerOptions {
+  readonly replica: Replica;
+  readonly clock: Clock;
+  readonly onFault?: OnFault;
+}
+
 /**
  * Runs the controller of jobs and groups while this member leads, even if its etcd port is closed.
  * Close it with the member.
@@ -21,6 +27,7 @@ const UNSETTLED_MAX = 500;
 export class WorkRunner {
   readonly #replica: Replica;
   readonly #clock: Clock;
+  readonly #onFault: OnFault | undefined;
   readonly #time: WorkClock;
   readonly #quota = new WorkQuota();
   /** A snapshot replaces it. */
@@ -33,7 +40,8 @@ export class WorkRunner {
   #isSoon = false;
   #isClosed = false;
 
-  constructor({ replica, clock }: { readonly replica: Replica; readonly clock: Clock }) {
+  constructor({ replica, clock, onFault }: WorkRunnerOptions) {
+    this.#onFault = onFault;
     this.#replica = replica;
     this.#clock = clock;
     this.#time = new WorkClock(replica, clock);
@@ -99,7 +107,7 @@ export class WorkRunner {
     }
     if (this.#unsubscribe === undefined) this.#subscribe();
     if (replica.status().role !== 'leader') this.#controller = undefined;
-    else this.#controller ??= new Controller(index);
+    else this.#controller ??= new Controller(index, this.#onFault);
   }
 
   #subscribe(): void {
