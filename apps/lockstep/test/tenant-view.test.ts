@@ -111,7 +111,7 @@ describe('a tenant at the admin port', () => {
       expect(text, path).not.toMatch(/\bother\b[/:"]/);
     }
     const reads =
-      'bridges changes clients cluster history key key/history keys leases lock locks protocols rollback stream tenants watch work';
+      'bridges changes clients cluster history job key key/history keys leases lock locks protocols rollback stream tenants watch work';
     const paths = [
       ...reads.split(' ').map((name) => `/api/${name}`),
       '/livez',
@@ -120,6 +120,8 @@ describe('a tenant at the admin port', () => {
     ];
     expect(open.sort()).toEqual([
       ...paths.map((path) => `GET ${path}`),
+      'POST /api/drains',
+      'POST /api/job',
       'POST /api/key',
       'POST /api/rollback',
       'POST /api/unlock',

@@ -56,8 +56,7 @@ const GENERAL = `
   GET /api/work, GET /api/tenants/findings, GET /api/redis/forwarding, POST /api/redis/forwarding,
   POST /api/zookeeper/import/begin, POST /api/zookeeper/import/checksum,
   POST /api/zookeeper/import/nodes, POST /api/zookeeper/import/revision,
-  POST /api/zookeeper/import/types, POST /api/ticket, GET /api/job, POST /api/job,
-  POST /api/drains`;
+  POST /api/zookeeper/import/types, POST /api/ticket`;
 
 export const ROUTES: Record<string, Row> = {
   ...Object.fromEntries(GENERAL.split(',').map((route) => [route.trim(), {}])),
@@ -74,6 +73,12 @@ export const ROUTES: Record<string, Row> = {
   'GET /api/lock': showing(({ lock }) => [{ name: lock }]),
   'GET /api/history': showing(({ lock }) => [{}, { name: lock }]),
   'GET /api/stream': { follow: stream, shows: true },
+  'GET /api/job': { requests: ({ key }) => [{ name: key }] },
+  // Jobs and drains are always etcd's, and their routes refuse a protocol.
+  'POST /api/job': { requests: ({ key }) => [{ protocol: undefined, name: key, action: 'run' }] },
+  'POST /api/drains': {
+    requests: () => [{ protocol: undefined, action: 'drain', who: 'web-1', prefix: 'other/' }],
+  },
   'POST /api/key': {
     requests: ({ key, revision }) => [
       { key, action: 'put', value: { text: 'other' } },
