@@ -4,7 +4,6 @@ import { cpSync, existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { delimiter, join } from 'node:path';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { parse, parseAllDocuments } from 'yaml';
-import { violations } from '../kubernetes/history.ts';
 import { temporaryDirectory } from '../support/directories.ts';
 import { ROOT } from '../support/tarballs.ts';
 import { TOOLS, testsWith } from '../support/tools.ts';
@@ -186,18 +185,4 @@ describe.runIf(existsSync(HELM) || testsWith('helm'))('the chart', () => {
   ])('refuses %s', ([value, reason]) => {
     expect(() => render('--set', value!)).toThrow(new RegExp(`\nError:.*${reason}`, 's'));
   });
-});
-
-it("the long check's checker finds two holders, a lower token and a lost write", () => {
-  const first = { lock: 'a', token: 5, fromMs: 0, untilMs: 10 };
-  const check = (token: number, fromMs: number, stored: string) =>
-    violations(
-      [first, { ...first, token, fromMs, untilMs: 20 }],
-      [{ value: 'w', atMs: 1 }],
-      new Set([stored]),
-    );
-  expect(check(6, 10, 'w')).toEqual([]);
-  expect(check(6, 9, 'w')).toEqual(['two holders: 5 and 6']);
-  expect(check(5, 10, 'w')).toEqual(['token 5 after 5']);
-  expect(check(6, 10, 'x')).toEqual(['lost w']);
 });

@@ -18,6 +18,7 @@ const { values } = parseArgs({
     rows: { type: 'string', default: 'lone,burst,rate,db-scheduler' },
     jobs: { type: 'string', default: '10000' },
     'warm-up': { type: 'string', default: '10' },
+    'due-in': { type: 'string', default: '120' },
     seconds: { type: 'string', default: '15' },
   },
 });
@@ -72,12 +73,15 @@ async function lone({ offer }: Stage): Promise<void> {
 
 async function burst({ offer, clients, cpuMs }: Stage): Promise<void> {
   // Of the intervals of about a year, one has a multiple within a few ms of any time.
-  const wish = Date.now() + 2 * IDLE_MS + 2 * jobs;
+  const wish = Date.now() + Number(values['due-in']) * 1000;
   const count = Math.ceil(wish / YEAR_MS);
   const every = Math.floor(wish / count);
   const waitMs = (): number => every * count - Date.now();
   const lateMs: number[] = [];
+  const since = Date.now();
   await offer(jobs, every, (_, run) => lateMs.push(Date.now() - +run.due));
+  console.log(`${INSTANCES} instances offer ${jobs} jobs each in ${Date.now() - since} ms`);
+  if (waitMs() < IDLE_MS) throw new Error('the offers took too long; raise --due-in');
   const holder = await clients[INSTANCES]!.lock('bystander', { ttl: 3000 });
   await sleep(Math.max(0, waitMs() - IDLE_MS - 1000));
   const [before, cpuBefore] = [{ ...sent }, cpuMs()];
@@ -89,6 +93,7 @@ async function burst({ offer, clients, cpuMs }: Stage): Promise<void> {
   await until(() => lateMs.length >= jobs);
   const held = holder.signal.aborted ? 'LOST its lock' : 'kept its lock';
   console.log(`all have started after ${lateMs.at(-1)} ms; a holder with a TTL of 3 s ${held}`);
+  console.log(`half had started after ${lateMs[jobs >> 1]} ms`);
   await holder.release();
 }
 

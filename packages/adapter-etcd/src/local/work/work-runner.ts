@@ -12,7 +12,7 @@ const TICK_MS = 1000;
 /** Clients get the event loop after this much work, and the log after this many changes. */
 const SLICE_MS = 4;
 const SLICE_STEPS = 500;
-const UNSETTLED_MAX = 500;
+const UNSETTLED_MAX = 100;
 
 interface WorkRunnerOptions {
   readonly replica: Replica;
