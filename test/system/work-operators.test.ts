@@ -66,7 +66,7 @@ it('shows jobs and groups, and reports those that nobody serves', async () => {
   const past = { due: DUE, attempt: 1, failures: 1, outcome: 'failed', endedAt: DUE + 1000 };
   await plant('a/lonely', soon);
   await plant('a/of-0.11.0', { after: DUE, next: soon.next });
-  await plant('a/restored', { ...soon, gap: { from: DUE, to: DUE } });
+  await plant('a/restored', { after: DUE, next: soon.next, gap: { from: DUE, to: DUE } });
   await plant('a/paused', { last: past });
   await output(['jobs', 'pause', 'a/paused']);
   await client.lock('a/slow.job/run', { ttl: 120_000 });
