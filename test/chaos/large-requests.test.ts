@@ -1,4 +1,4 @@
-// @module-tag release
+// @module-tag search
 
 // Lock holders at every member, beside a client that sends the largest Redis requests. These tests
 // need a quiet machine, because a busy one causes elections too.

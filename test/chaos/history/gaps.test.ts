@@ -1,4 +1,4 @@
-// @module-tag release
+// @module-tag search
 
 // A member records nothing when it catches up from a snapshot.
 import { expect, it, onTestFinished } from 'vitest';

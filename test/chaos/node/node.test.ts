@@ -1,4 +1,4 @@
-// @module-tag release
+// @module-tag search
 
 import { setTimeout as sleep } from 'node:timers/promises';
 import { expect, it, onTestFinished } from 'vitest';

@@ -1,4 +1,4 @@
-// @module-tag release
+// @module-tag search
 
 // `consul lock` joins the fleet of ../bridge, whose checker looks for two holders, tokens that do
 // not rise, and lost writes.

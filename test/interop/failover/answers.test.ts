@@ -1,4 +1,4 @@
-// @module-tag release
+// @module-tag search
 
 // Lockstep's Sentinel and Cluster ports beside a real Sentinel set and a real Redis Cluster.
 import { expect, it } from 'vitest';

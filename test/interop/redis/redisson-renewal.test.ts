@@ -1,4 +1,4 @@
-// @module-tag release
+// @module-tag search
 
 // The ways in which Redisson stops renewing a read lock that its program still holds. A relay puts
 // one renewal in its place, as a slow node behind a load balancer can.

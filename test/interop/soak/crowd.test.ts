@@ -1,4 +1,4 @@
-// @module-tag release
+// @module-tag search
 
 import { expect, it, onTestFinished } from 'vitest';
 import { isLong } from '../../support/rounds.ts';
