@@ -7,6 +7,7 @@ export const JOBS: readonly Mutant[] = [
   {
     name: 'controller-expects-nothing',
     title: "the controller's transaction does not expect the revisions that its step has read",
+    scenario: 'jobs',
     edits: [
       {
         file: `${RUNNER}/keys.ts`,
