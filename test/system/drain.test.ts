@@ -4,23 +4,26 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { Cluster, type Member } from '../support/cluster.ts';
 import { Etcd } from '../support/etcd.ts';
 import { Redis, RedisError } from '../support/redis.ts';
-import { pass } from '../support/until.ts';
 import { body, Op, ZooKeeper } from '../support/zookeeper.ts';
 
 const IN_FLIGHT = 20;
 
-/** Writes until the connection ends; gives how many were acknowledged. */
-async function pump(write: (n: number) => Promise<unknown>): Promise<number> {
+/** Writes until the connection ends. `flowing` waits for 100 acknowledgements, and `total` counts all. */
+function pump(write: (n: number) => Promise<unknown>) {
+  const flowing = Promise.withResolvers<void>();
   let acknowledged = 0;
   let next = 0;
   const one = async (): Promise<void> => {
     for (;;) {
       await write(next++);
-      acknowledged++;
+      if (++acknowledged === 100) flowing.resolve();
     }
   };
-  await Promise.allSettled(Array.from({ length: IN_FLIGHT }, one));
-  return acknowledged;
+  const writers = Array.from({ length: IN_FLIGHT }, one);
+  return {
+    flowing: Promise.race([flowing.promise, ...writers]),
+    total: Promise.allSettled(writers).then(() => acknowledged),
+  };
 }
 
 describe('a leader that is told to stop', () => {
@@ -36,7 +39,7 @@ describe('a leader that is told to stop', () => {
     const redis = await Redis.open(leader.ports.redis);
     const zookeeper = await ZooKeeper.open(leader.ports.zookeeper, 20_000);
     await zookeeper.call(Op.create, body.create('/drained', ''));
-    const writes = Promise.all([
+    const pumps = [
       pump((n) => etcd.put(`drained/${n}`, 'x')),
       pump(async () => {
         const reply = await redis.call('INCR', 'drained');
@@ -46,18 +49,18 @@ describe('a leader that is told to stop', () => {
         const { error } = await zookeeper.call(Op.create, body.create(`/drained/${n}`, ''));
         if (error !== 0) throw new Error(`create: ${error}`);
       }),
-    ]);
-    await pass(500);
+    ] as const;
+    await Promise.all(pumps.map(({ flowing }) => flowing));
     const stopped = performance.now();
     await leader.stop('SIGTERM');
     // Adapters that take longer are closed on what is still under way.
     const isCut = performance.now() - stopped > 1000;
     const unanswered = isCut ? IN_FLIGHT : 0;
-    const expectDone = (done: number, acknowledged: number): void => {
+    const expectDone = (done: number, acknowledged = NaN): void => {
       expect(done).toBeGreaterThanOrEqual(acknowledged);
       expect(done).toBeLessThanOrEqual(acknowledged + unanswered);
     };
-    const [puts, increments, creates] = await writes;
+    const [puts, increments, creates] = await Promise.all(pumps.map(({ total }) => total));
 
     const [other] = cluster.members.filter((member) => member !== leader);
     if (other === undefined) throw new Error('no member left');
@@ -69,7 +72,6 @@ describe('a leader that is told to stop', () => {
     expect(session.sessionId).toBe(zookeeper.sessionId);
     await session.call(Op.sync, body.path('/drained'));
     expectDone((await session.children('/drained')).length, creates);
-    expect(Math.min(puts, increments, creates)).toBeGreaterThan(0);
     for (const client of [etcd, redis, zookeeper, reader, redisReader, session]) client.close();
   });
 });

@@ -190,7 +190,7 @@ const commands = {
 };
 
 if (process.argv[2] === 'job') {
-  const client = await connect({ endpoints: process.argv[3] });
+  const client = await connect({ endpoints: process.argv[3], timeout: 120_000 });
   process.on('SIGTERM', () => process.exit(client.close() && 1));
   await client.lock(process.argv[4], { ttl: 120_000 });
   await once(spawn('sh', ['-c', process.argv[5]], { stdio: 'inherit' }), 'exit');

@@ -340,7 +340,7 @@ async def watched(id):
 
 
 def job(endpoints, name, script):
-    client = lockstep.connect(endpoints)
+    client = lockstep.connect(endpoints, timeout=120)
     signal.signal(signal.SIGTERM, lambda *_: (client.close(), sys.exit(1)))
     hold = client.lock(name, ttl=120).acquire()
     subprocess.run(script, shell=True)

@@ -442,9 +442,13 @@ describe.each(LANGUAGES)('$language', ({ command, has }) => {
       pipeline,
     ]);
     onTestFinished(() => void job.stdout!.destroy());
-    await once(job.stdout!, 'data');
+    let errors = '';
+    job.stderr!.on('data', (chunk) => (errors += chunk));
+    const exited = once(job, 'exit');
+    const [output] = await Promise.race([once(job.stdout!, 'data'), exited]);
+    expect(String(output), errors).toContain('runs');
     job.kill('SIGTERM');
-    await once(job, 'exit');
+    await exited;
     expect(await member.queue(name)).toHaveLength(1);
   });
 

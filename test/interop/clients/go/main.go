@@ -399,7 +399,7 @@ func answer(words []any) {
 }
 
 func job(endpoints, name, script string) {
-	client := must(lockstep.Connect(ctx, lockstep.Options{Endpoints: []string{endpoints}, Grace: 1}))
+	client := must(lockstep.Connect(ctx, lockstep.Options{Endpoints: []string{endpoints}, Timeout: 2 * time.Minute, Grace: 1}))
 	terminated, _ := signal.NotifyContext(ctx, syscall.SIGTERM)
 	context.AfterFunc(terminated, func() { client.Close(); os.Exit(1) })
 	must(client.Lock(ctx, name, lockstep.WithTTL(2*time.Minute)))

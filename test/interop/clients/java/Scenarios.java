@@ -267,7 +267,7 @@ public class Scenarios {
   }
 
   static void job(String endpoints, String name, String script) throws Exception {
-    var client = LockstepClient.builder().endpoints(endpoints).grace(Duration.ZERO).connect();
+    var client = LockstepClient.builder().endpoints(endpoints).timeout(Duration.ofMinutes(2)).grace(Duration.ZERO).connect();
     Runtime.getRuntime().addShutdownHook(new Thread(client::close));
     client.lock(name, LockOptions.defaults().withTtl(Duration.ofMinutes(2)));
     new ProcessBuilder("sh", "-c", script).inheritIO().start().waitFor();
