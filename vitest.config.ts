@@ -80,6 +80,9 @@ const QUICK_NOTE =
 // The S3 client must never look for a cloud machine's credentials.
 process.env.AWS_EC2_METADATA_DISABLED = 'true';
 
+// Many images set this. Each start of Python would then compile its libraries again.
+delete process.env.PYTHONDONTWRITEBYTECODE;
+
 const report = process.env.LOCKSTEP_TEST_REPORT;
 
 export default defineConfig(({ mode }) => ({

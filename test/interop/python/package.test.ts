@@ -22,7 +22,7 @@ const PIP_INSTALL = ['-m', 'pip', 'install', '--disable-pip-version-check'];
 async function pytest(python: string, path: string[], ...selection: string[]): Promise<void> {
   const env = [`PATH=${directory}:${process.env.PATH}`, `PYTHONPATH=${path.join(':')}`];
   const command = [python, '-m', 'pytest', '-q', '-pno:cacheprovider', ...selection];
-  const output = await run(directory, 'env', ...env, 'timeout', '300', ...command);
+  const output = await run(directory, 'env', ...env, ...command);
   expect(output).toMatch(/^\d+ passed(?!.*skipped)/m);
 }
 
@@ -34,17 +34,15 @@ async function installWheel(): Promise<string> {
   return site;
 }
 
-describe.runIf(testsWithFile(PYTHON))('the wheel', () => {
+// Each of these runs many tests. pytest limits each one, with `faulthandler_timeout`.
+describe.runIf(testsWithFile(PYTHON))('the wheel', { timeout: 1_800_000 }, () => {
   let site: string;
   beforeAll(async () => {
     site = await installWheel();
   });
 
-  // Two runs, so that each stays far below its time limit on a busy machine.
-  const slow = 'test_clocks or test_closing or test_stalls';
-  it('passes the quick tests', () =>
-    pytest(PYTHON, [site], TESTS, '-k', `not (test_servers or busy_threads or ${slow})`));
-  it('passes the tests that wait for timers', () => pytest(PYTHON, [site], TESTS, '-k', slow));
+  it('passes the tests that need no other servers', () =>
+    pytest(PYTHON, [site], TESTS, '-k', 'not (test_servers or busy_threads)'));
 
   describe.runIf(isLong)('with web and job servers installed', () => {
     const python = join(TOOLS, 'python-3.15/bin/python');
