@@ -27,7 +27,7 @@ export async function commandsPage(): Promise<Page> {
     'Every command prints its section with `--help`. For `lockstep serve`, see [Flags](flags.md).',
     indexOf(helps),
     'These options mean the same in each command whose usage line names them:',
-    [...shared].map((option) => option.replace(/^.*?>/, '- `$&`:')).join('\n'),
+    [...shared].map((option) => option.replace(/^.*?--\S+( <.*?>)?/, '- `$&`:')).join('\n'),
     ...helps.flatMap(({ command, text }) => [`## ${command}`, fenced(withoutShared(text, shared))]),
   ];
   return { file: 'commands.md', source: 'apps/lockstep/src/cli', blocks };

@@ -14,7 +14,7 @@ const FAILED_CALL = 'the hold count is not 0 after a failed call';
 
 /**
  * A restart excuses only what the original shows too, with the same programs and way of connecting.
- * docs/internals/holders.md lists the cases. Measure the original before you add a case.
+ * Measure the original before you add a case.
  */
 export function restartExcuses({ program, way }: Client, kind: Kind, text: string): boolean {
   switch (kind) {

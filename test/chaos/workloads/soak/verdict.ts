@@ -1,4 +1,4 @@
-// docs/internals/ageing.md states these bounds. Times and rates have none.
+// The bounds of the soak. Times and rates have none.
 import { type Figures, MIB, type Run, type Sample } from './sample.ts';
 
 export interface Bound {
