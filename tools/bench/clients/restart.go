@@ -102,9 +102,18 @@ func await(args []string) {
 // The libraries pause for a second or more before they reconnect, so each attempt has a new client.
 const attemptPause = 20 * time.Millisecond
 
+func dialPatiently(address string) (net.Conn, error) {
+	for deadline := time.Now().Add(restartPatience); ; time.Sleep(attemptPause / 2) {
+		connection, err := net.Dial("tcp", address)
+		if err == nil || time.Now().After(deadline) {
+			return connection, err
+		}
+	}
+}
+
 func awaitEtcdValue(address, name string) []byte {
 	for ; ; time.Sleep(attemptPause) {
-		must(dialUntil(time.Now().Add(restartPatience), address)).Close()
+		must(dialPatiently(address)).Close()
 		etcd := client{address: address}.etcd()
 		bounded, cancel := context.WithTimeout(ctx, time.Second)
 		response, err := etcd.Get(bounded, name)
@@ -119,7 +128,7 @@ func awaitEtcdValue(address, name string) []byte {
 
 func awaitSession(address string) *zk.Conn {
 	dial := func(string, string, time.Duration) (net.Conn, error) {
-		return dialUntil(time.Now().Add(restartPatience), address)
+		return dialPatiently(address)
 	}
 	for deadline := time.Now().Add(restartPatience); time.Now().Before(deadline); time.Sleep(attemptPause) {
 		connection, events, err := zk.Connect(

@@ -64,8 +64,24 @@ func (c client) etcdMutex(name string) func() {
 	}
 }
 
-func (c client) zookeeperLock(name string) func() {
-	connection := c.zookeeper()
+// Clients are spread over three members in turn, so each member gets a third of these sessions.
+const pooledSessions = 30
+
+var (
+	pool   []*zk.Conn
+	pooled int
+)
+
+// The first clients open a session each. Later ones share those, as the threads of a program do.
+func (c client) pooledZookeeper() *zk.Conn {
+	if len(pool) < pooledSessions {
+		pool = append(pool, c.zookeeper())
+	}
+	pooled++
+	return pool[(pooled-1)%pooledSessions]
+}
+
+func zookeeperLock(connection *zk.Conn, name string) func() {
 	if _, err := connection.Create("/"+name, nil, 0, acl); err != zk.ErrNodeExists {
 		check(err)
 	}
@@ -78,10 +94,11 @@ func (c client) zookeeperLock(name string) func() {
 
 // Each workload connects one client and returns its operation.
 var workloads = map[string]func(client) func(){
-	"etcd-mutex":         func(c client) func() { return c.etcdMutex(c.shared) },
-	"etcd-own-mutex":     func(c client) func() { return c.etcdMutex(c.own) },
-	"zookeeper-lock":     func(c client) func() { return c.zookeeperLock(c.shared) },
-	"zookeeper-own-lock": func(c client) func() { return c.zookeeperLock(c.own) },
+	"etcd-mutex":            func(c client) func() { return c.etcdMutex(c.shared) },
+	"etcd-own-mutex":        func(c client) func() { return c.etcdMutex(c.own) },
+	"zookeeper-lock":        func(c client) func() { return zookeeperLock(c.zookeeper(), c.shared) },
+	"zookeeper-pooled-lock": func(c client) func() { return zookeeperLock(c.pooledZookeeper(), c.shared) },
+	"zookeeper-own-lock":    func(c client) func() { return zookeeperLock(c.zookeeper(), c.own) },
 	"redis-lock": func(c client) func() {
 		connection, keys := c.redis(), []string{c.own}
 		return func() {

@@ -9,6 +9,7 @@ export const PROTOCOL_OF = {
   'etcd-own-mutex': 'etcd',
   'zookeeper-lock': 'zookeeper',
   'zookeeper-own-lock': 'zookeeper',
+  'zookeeper-pooled-lock': 'zookeeper',
   'redis-lock': 'redis',
   'node-client-lock': 'etcd',
   'node-client-own-lock': 'etcd',
@@ -74,6 +75,10 @@ export const ROWS: readonly Row[] = [
   single('zookeeper-lock', 'ZooKeeper lock', 'zookeeper-lock', 'follower'),
   many('zookeeper-lock', 'ZooKeeper lock', 'zookeeper-own-lock', 100),
   contended('zookeeper-lock', 'ZooKeeper lock', 'zookeeper-lock'),
+  {
+    ...many('zookeeper-lock-pooled', 'ZooKeeper lock', 'zookeeper-pooled-lock', 50),
+    title: 'ZooKeeper lock, 50 on one lock in 30 sessions',
+  },
   single('redis-lock', 'Redis lock', 'redis-lock', 'leader'),
   single('redis-lock', 'Redis lock', 'redis-lock', 'follower'),
   many('redis-lock', 'Redis lock', 'redis-lock', 500),
