@@ -127,7 +127,12 @@ function folded(filter: Uint8Array, bits: number): Uint8Array {
   let { length } = words;
   while (length > 16 && bits <= length * 16 * FILL_MAX) {
     length /= 2;
-    for (let i = 0; i < length; i++) words[i]! |= words[length + i]!;
+    foldOnto(words, length);
   }
   return filter.slice(0, 4 * length);
+}
+
+/** As an inner loop, V8 would compile this and discard the code in each round. */
+function foldOnto(words: Int32Array, length: number): void {
+  for (let i = 0; i < length; i++) words[i]! |= words[length + i]!;
 }

@@ -2,6 +2,7 @@
 // both alike.
 
 import { BASELINES, type Side, startLockstep } from '../sides.ts';
+import { TRACE_FLAG, watchDeoptimizations } from './deoptimizations.ts';
 import { measureFirstSeconds } from './first-seconds.ts';
 import { type Generator, startGenerator } from './generator.ts';
 import { buildProgram } from './program.ts';
@@ -47,7 +48,7 @@ async function warmUp(sides: Both<Side>, rows: readonly Row[], options: Headline
   }
 }
 
-async function measure(sides: Both<Side>, row: Row, options: HeadlineOptions): Promise<Pair[]> {
+async function measure(sides: Both<Side>, row: Row, options: HeadlineOptions): Promise<void> {
   const loads = loadsOf(row, options);
   const start = (side: 0 | 1): Promise<Generator> => startGenerator(sides[side], loads[side]);
   const [ours, baseline] = [await start(0), await start(1)];
@@ -57,10 +58,15 @@ async function measure(sides: Both<Side>, row: Row, options: HeadlineOptions): P
       : [await ours.turn(ms), await baseline.turn(ms)];
   if (options.warmUpMs > 0) await runTurns(Math.min(ROW_WARM_UP_MS, options.warmUpMs));
   const pairs: Pair[] = [];
+  const findLoops = watchDeoptimizations(sides[0]);
   // Alternate strictly, so that each side inherits the other's background work equally often.
   while (pairs.length < options.turns) pairs.push(await runTurns(options.turnMs));
+  const loops = findLoops();
   await Promise.all([ours.close(), baseline.close()]);
-  return pairs;
+  const result = { title: row.title, pairs };
+  console.log(formatResult(result));
+  if (options.printsTurns) console.log(formatTurns(result));
+  for (const loop of loops) console.log(loop);
 }
 
 async function startSides(baseline: Baseline, options: HeadlineOptions): Promise<Both<Side>> {
@@ -68,8 +74,8 @@ async function startSides(baseline: Baseline, options: HeadlineOptions): Promise
   const other =
     against === undefined
       ? baseline !== 'same-cluster' && (await BASELINES[baseline]())
-      : await startLockstep({ main: against, flags: againstFlags });
-  const ours = await startLockstep({ nodeArgs, flags });
+      : await startLockstep({ main: against, flags: againstFlags, nodeArgs: [TRACE_FLAG] });
+  const ours = await startLockstep({ nodeArgs: [TRACE_FLAG, ...nodeArgs], flags });
   return [ours, other || { ...ours, stop: async () => undefined }];
 }
 
@@ -83,11 +89,7 @@ async function benchRates(options: HeadlineOptions): Promise<void> {
     const sides = await startSides(baseline, options);
     try {
       await warmUp(sides, rows, options);
-      for (const row of rows) {
-        const result = { title: row.title, pairs: await measure(sides, row, options) };
-        console.log(formatResult(result));
-        if (options.printsTurns) console.log(formatTurns(result));
-      }
+      for (const row of rows) await measure(sides, row, options);
     } finally {
       await Promise.all(sides.map((side) => side.stop()));
     }
