@@ -25,10 +25,20 @@ export interface Change extends Readonly<Place> {
   readonly renewal: Sequence;
 }
 
+/**
+ * A class has a V8 shape of its own. A literal would share one with every pair that begins with
+ * `index`. When the ring first wraps, it stores a float there, and V8 retires that shape. The
+ * leader's functions that read such pairs would then be deoptimized after each compilation.
+ */
+class Forgotten {
+  index: Index = 0;
+  ms = 0;
+}
+
 /** The newest changes. They are stored as numbers, because every write adds some. */
 export class ChangeRing {
   /** Changes up to this entry may be missing. */
-  readonly forgotten = { index: 0, ms: 0 };
+  readonly forgotten: Forgotten = new Forgotten();
   #fields = new Float64Array(64 * FIELDS);
   #count = 0;
   readonly #capacity: number;
