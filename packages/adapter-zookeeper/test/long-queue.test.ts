@@ -29,8 +29,8 @@ test("only a lock's contender with eight others ahead is deferred", () => {
   expect(isDeferred(world.connect(), '/job/a-lock-', 2)).toBe(false);
 });
 
-test('a session that watches does not wait, and keeps its member attentive', () => {
-  const { world, isDeferred, attend } = lockWith(8);
+test('a session that watches waits only in a longer queue, and keeps its member attentive', () => {
+  const { world, isDeferred, attend } = lockWith(15);
   const client = world.connect();
   client.send(OpCode.Ping);
   expect([world.server.idle, attend.mock.calls.length]).toEqual([true, 0]);
@@ -38,6 +38,7 @@ test('a session that watches does not wait, and keeps its member attentive', () 
   expect([world.server.idle, attend.mock.calls.length]).toEqual([false, 1]);
   client.take();
   expect(isDeferred(client, '/job/a-lock-')).toBe(false);
+  expect(isDeferred(client, '/job/a-lock-')).toBe(true);
 });
 
 test('a request behind a deferred create ends its wait', () => {

@@ -145,9 +145,8 @@ export class Dispatcher {
     session.queue.markStarted(pending);
     pending.command = undefined;
     session.server.statistics.proposalSizes.add(command.length);
-    // A session with watches may be shared with the next holder, whose reads would wait too.
-    const isAlone = session.queue.count === 1 && session.client.watches === 0;
-    this.#isDeferred = isAlone && joinsLongQueue(replica.state, request);
+    const isAlone = session.queue.count === 1;
+    this.#isDeferred = isAlone && joinsLongQueue(replica.state, request, session.client.watches);
     // A refusal is reported later, and no write may start before that.
     if (session.flow.submit(command, pending, this.#isDeferred) === 0) session.close();
     else if (!this.#isDeferred && session.isRenewed) session.renewer?.writes();
