@@ -90,6 +90,9 @@ export class Journal {
   readonly #digests = new Digests();
   #open!: OpenSegment;
   #previous: Buffer = Buffer.alloc(0);
+  /** The buffer of the segment that was written last. A search may still read it. */
+  #written: Buffer | undefined;
+  #scans = 0;
   /** The records are complete up to here. */
   readonly #reached = { revision: 0, at: 0 };
   /** The log is replayed at a start. Changes up to this revision are in the files already. */
@@ -209,6 +212,15 @@ export class Journal {
 
   /** Returns the gap that remains if the search runs out of time. */
   async scan(scan: Scan): Promise<Span[]> {
+    this.#scans++;
+    try {
+      return await this.#scan(scan);
+    } finally {
+      this.#scans--;
+    }
+  }
+
+  async #scan(scan: Scan): Promise<Span[]> {
     this.#digests.settle(this.#open.cursor);
     const { number, records } = this.#open;
     if (!(await this.#inTurn(() => paced(visitAll(records, scan))))) return [];
@@ -340,8 +352,16 @@ export class Journal {
       origin,
       this.reached,
       reason,
+      this.#takeUnusedBuffer(),
     );
     this.#openedMs = this.#nowMs;
+  }
+
+  /** A new buffer for each segment would cost page faults, and bring on full collections. */
+  #takeUnusedBuffer(): Buffer | undefined {
+    const buffer = this.#written;
+    this.#written = undefined;
+    return this.#scans === 0 ? buffer : undefined;
   }
 
   #finish(): void {
@@ -371,6 +391,7 @@ export class Journal {
         throw error;
       } finally {
         segment.records = undefined;
+        this.#written = open.cursor.bytes;
         this.#unwrittenBytes -= open.cursor.bytes.length;
         void this.#prune();
       }

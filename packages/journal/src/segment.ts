@@ -92,10 +92,19 @@ export class OpenSegment {
   #committed = 0;
   #endsWithEmptyCommit = false;
 
-  constructor(number: number, sizeBytes: number, origin: string, from: Point, reason: string) {
+  /** It overwrites `unused`, if that has the right size. */
+  constructor(
+    number: number,
+    sizeBytes: number,
+    origin: string,
+    from: Point,
+    reason: string,
+    unused?: Buffer,
+  ) {
     this.number = number;
     this.span = { from, until: from, reason };
-    this.cursor = new Cursor(Buffer.allocUnsafeSlow(sizeBytes + RECORD_BYTES_MAX));
+    const bytes = sizeBytes + RECORD_BYTES_MAX;
+    this.cursor = new Cursor(unused?.length === bytes ? unused : Buffer.allocUnsafeSlow(bytes));
     const start = { protocol: FORMAT, key: origin, owner: reason, position: from.revision };
     this.cursor.write({ ...BLANK, ...start, kind: Kind.Start, at: from.at });
   }

@@ -72,6 +72,16 @@ const contents = (files: JournalFiles, name: string) => files.read(name, 0, Buff
 const bytesOf = async (files: JournalFiles): Promise<number> =>
   (await Promise.all((await files.list()).map(files.sizeOf))).reduce((a, b) => a + b, 0);
 
+it('keeps the records of a waiting search while later segments are written', async () => {
+  const { read, fill } = await open();
+  await fill(50);
+  const before = await read();
+  // Searches take turns, so the second one reads in a later iteration of the event loop.
+  const searches = [read(), read()];
+  await fill(2000);
+  expect(await Promise.all(searches)).toEqual([before, before]);
+});
+
 it('returns any text and number as it was given', async () => {
   const { add, journal, files } = await open();
   const given = {
