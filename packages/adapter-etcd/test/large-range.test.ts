@@ -1,10 +1,11 @@
 // @module-tag change
 
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import type { RangeRequest, RangeResponse } from '../src/gen/rpc.ts';
+import { type RangeRequest, type RangeResponse, TxnResponse } from '../src/gen/rpc.ts';
 import { PinnedRange } from '../src/services/pinned-range.ts';
 import { KV } from '../src/wire/api.ts';
 import { keyRange } from '../src/wire/key-range.ts';
+import { encodeMessage } from '../src/wire/rpc.ts';
 import { b, EtcdFixture } from './etcd-fixture.ts';
 
 let server: EtcdFixture;
@@ -28,6 +29,8 @@ afterAll(() => server.close());
 const rows = ({ kvs }: RangeResponse): string[] =>
   kvs.map(({ key, value, modRevision }) => `${key} ${value} ${modRevision}`);
 
+const bytesOf = (response: TxnResponse): Buffer => encodeMessage(TxnResponse, response);
+
 describe('a range of thousands of keys', () => {
   it('is the same as its pages', async () => {
     const whole = await server.call(KV.range, all);
@@ -44,7 +47,7 @@ describe('a range of thousands of keys', () => {
     expect([most.count, most.more]).toEqual([KEYS, true]);
   });
 
-  // A transaction selects in one step, with other code.
+  // A transaction with a second branch selects in one step, with other code.
   it.each<Partial<RangeRequest>>([
     { countOnly: true },
     { limit: 5 },
@@ -56,8 +59,11 @@ describe('a range of thousands of keys', () => {
     { revision: 8, limit: 10, sortOrder: 2 },
   ])('is the same as in a transaction: %o', async (options) => {
     const requestRange = { ...KV.range.request.decode(b('')), ...all, ...options };
-    const { responses } = await server.call(KV.txn, { success: [{ requestRange }] });
-    const expected = responses[0]!.responseRange!;
+    const success = [{ requestRange }];
+    const inOneStep = await server.call(KV.txn, { success, failure: success });
+    const expected = inOneStep.responses[0]!.responseRange!;
+    const alone = await server.call(KV.txn, { success });
+    expect(bytesOf(alone).equals(bytesOf(inOneStep))).toBe(true);
     const actual = await server.call(KV.range, requestRange);
     expect([actual.count, actual.more]).toEqual([expected.count, expected.more]);
     expect(rows(actual).join()).toBe(rows(expected).join());

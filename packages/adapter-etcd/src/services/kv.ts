@@ -41,17 +41,11 @@ import { estimateDelete, estimateTxn } from './estimates.ts';
 import { keepsFewRows, refuseRevision, selectInSteps } from './large-range.ts';
 import { answerLarge, SMALL_REPLY_BYTES } from './large-reply.ts';
 import { joinsLongQueue } from './long-queue.ts';
-import {
-  longDelete,
-  longRange,
-  longTxn,
-  resultBytes,
-  rowsBytes,
-  selectionBytes,
-} from './long-reply.ts';
+import { longDelete, longTxn, resultBytes, rowsBytes, selectionBytes } from './long-reply.ts';
 import { incomplete, withHistory } from './old-versions.ts';
+import { loneRangeOf, RANGE_REPLY, type RangeReply, TXN_REPLY } from './range-reply.ts';
 import { checkStream, RangeStream } from './range-stream.ts';
-import { deleteResponse, putResponse, rangeResponse, txnResponse } from './replies.ts';
+import { deleteResponse, putResponse, txnResponse } from './replies.ts';
 import {
   checkDelete,
   checkPut,
@@ -83,13 +77,17 @@ export class KvService {
       done(rpcError(error));
       return;
     }
+    this.#readRange(request, RANGE_REPLY, call, done);
+  }
+
+  #readRange<T>(request: RangeRequest, reply: RangeReply<T>, call: Call, done: Done<T>): void {
     const server = this.#server;
     const operation = rangeOperation(request);
     const answer = (selection: Selection): void => {
       const header = server.header(selection.revision);
       const bytes = selectionBytes(selection);
-      if (bytes <= SMALL_REPLY_BYTES) done(undefined, rangeResponse(header, selection));
-      else answerLarge(server, call, bytes, longRange(header, selection), done);
+      if (bytes <= SMALL_REPLY_BYTES) done(undefined, reply.small(header, selection));
+      else answerLarge(server, call, bytes, reply.long(header, selection), done);
     };
     this.#read(kindOfRange(request), request.serializable, call, done, () => {
       const selection = this.#select(operation, call);
@@ -97,13 +95,14 @@ export class KvService {
       else if (selection !== undefined) {
         withHistory(server, call, [selection], done, () => answer(selection));
       } else if (keepsFewRows(operation)) this.#scan(operation, call, done, answer);
-      else answerLarge(server, call, REPLY_BYTES_MAX, this.#largeRange(operation, call), done);
+      else
+        answerLarge(server, call, REPLY_BYTES_MAX, this.#largeRange(operation, reply, call), done);
     });
   }
 
-  *#largeRange(operation: RangeOperation, call: Call): Steps<RangeResponse> {
+  *#largeRange<T>(operation: RangeOperation, reply: RangeReply<T>, call: Call): Steps<T> {
     const selection = yield* this.#selectInSteps(operation, call);
-    return yield* longRange(this.#server.header(selection.revision), selection);
+    return yield* reply.long(this.#server.header(selection.revision), selection);
   }
 
   /** The read may have waited, and must not show a state in which the caller has no permission. */
@@ -258,6 +257,11 @@ export class KvService {
 
   /** A transaction that cannot write is answered from local state and never enters the log. */
   #readTxn(request: TxnRequest, call: Call, done: Done<TxnResponse>): void {
+    const lone = loneRangeOf(request);
+    if (lone !== undefined) {
+      this.#readRange(lone, TXN_REPLY, call, done);
+      return;
+    }
     const writer = new BinaryWriter();
     writeTxn(writer, request);
     const operation = readTxn(new BinaryReader(writer.take()));
