@@ -7,7 +7,8 @@ export const TRACE_FLAG = '--trace-deopt';
 /** More deoptimizations of one function in one member, during a row's turns, are a loop. */
 const USUAL_MAX = 5;
 const OUTPUT_MAX = 16 * 1024 * 1024;
-const BAILOUT = /\[bailout \(kind: [\w-]+, reason: (.*?)\): begin\. .*?<JSFunction (.*?) ?\(sfi = (\w+)\)/g;
+const BAILOUT =
+  /\[bailout \(kind: [\w-]+, reason: (.*?)\): begin\. .*?<JSFunction (.*?) ?\(sfi = (\w+)\)/g;
 /** The bundle gives `#private` members a suffix. */
 const SUFFIX = /\$[0-9a-f]{9,}/;
 
