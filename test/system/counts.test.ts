@@ -18,7 +18,7 @@ async function compare(row: string, niceness: number, ...more: string[]): Promis
   // As it was shipped: `main` may be a bundle that the tests have made.
   const released = join(main!, '../../dist/main.js');
   const words = ['tools/bench/src/main.ts', 'count', '--against', released, '--rows', row, ...more];
-  words.push('--port', `${await freePortRange(30)}`);
+  words.push('--port', `${await freePortRange(60)}`);
   const output = await run(ROOT, 'nice', '-n', `${niceness}`, process.execPath, ...words);
   console.log(output);
   expect(output).toContain(`| ${row}, ratio |`);

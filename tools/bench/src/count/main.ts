@@ -20,6 +20,8 @@ const PREDICTABLE = [
 /** Syncs are not counted, and on a disk they would take most of the time. */
 const SCRATCH = existsSync('/dev/shm') ? '/dev/shm' : tmpdir();
 
+const PORTS_PER_RUN = 30;
+
 interface SizedRow extends Row {
   /** The share of its cycles that the row runs with `--short`. */
   readonly shortScale: number;
@@ -50,6 +52,7 @@ const ROWS = new Map(
     ],
   ]),
 );
+ROWS.set('zookeeper-pooled', { ...ROWS.get('zookeeper-shared')!, sessions: 30 });
 
 const USAGE = `Usage: npm run bench -- count [options]
 
@@ -60,7 +63,8 @@ const USAGE = `Usage: npm run bench -- count [options]
   --ratio-max N       of the instructions, and of the allocated bytes (1.03)
   --scale N           multiplies the number of cycles (1)
   --short             a fifth of the cycles, except in the rows with 100 clients
-  --node "WORDS"      run the members with this command, such as a profiler, and count only bytes
+  --node "WORDS"      run the members with this command, such as node or a profiler, instead of Valgrind;
+                      both builds then run at once, and their processor time is compared
 `;
 
 const cell = (value: number | undefined): string =>
@@ -70,22 +74,32 @@ const cell = (value: number | undefined): string =>
 interface Figures {
   readonly instructions: number | undefined;
   readonly compiler: number | undefined;
+  /** Not under Valgrind. */
+  readonly cpuMicros: number | undefined;
   readonly bytes: number;
+  readonly entries: number;
   readonly virtualMs: number;
 }
 
-/** With a `command` for the members, only bytes are counted. */
+/** With a `command` for the members, no instructions are counted. */
 async function count(row: Row, main: string, port: number, command: string): Promise<Figures> {
   const directory = mkdtempSync(join(SCRATCH, 'lockstep-count-'));
   try {
     const start = command === '' ? [...cachegrind(directory), process.execPath] : wordsOf(command);
     const node = [...start, ...PREDICTABLE];
-    const { cycles, steps, allocatedBytes } = await runRow(row, { main, directory, port, node });
+    const { cycles, steps, entries, allocatedBytes, cpuMicros } = await runRow(row, {
+      main,
+      directory,
+      port,
+      node,
+    });
     const seen = command === '' ? instructionsIn(directory) : undefined;
     return {
       instructions: seen && (seen.all - seen.compiler) / cycles,
       compiler: seen && seen.compiler / cycles,
+      cpuMicros: seen ? undefined : cpuMicros / cycles,
       bytes: allocatedBytes / cycles,
+      entries: entries / cycles,
       virtualMs: (steps * row.stepMs) / cycles,
     };
   } finally {
@@ -93,9 +107,10 @@ async function count(row: Row, main: string, port: number, command: string): Pro
   }
 }
 
-function print(name: string, { instructions, compiler, bytes, virtualMs }: Figures): void {
-  const cells = [instructions, compiler, bytes, 1000 / virtualMs].map(cell);
-  console.log(`| ${name} | ${cells.join(' | ')} |`);
+function print(name: string, figures: Figures): void {
+  const { instructions, compiler, cpuMicros, bytes, entries, virtualMs } = figures;
+  const cells = [instructions, compiler, cpuMicros, bytes, 1000 / virtualMs].map(cell);
+  console.log(`| ${name} | ${cells.join(' | ')} | ${entries.toFixed(2)} |`);
 }
 
 async function main(): Promise<void> {
@@ -125,20 +140,28 @@ async function main(): Promise<void> {
     throw new Error('counting needs Valgrind; install it, or count only bytes with --node node');
   }
   printRuntime();
-  console.log('| Row | Instructions | Compiler | Allocated bytes | Cycles per virtual second |');
-  console.log('| --- | ---: | ---: | ---: | ---: |');
+  console.log(
+    '| Row | Instructions | Compiler | CPU µs | Allocated bytes | Cycles per virtual second | Log entries |',
+  );
+  console.log('| --- | ---: | ---: | ---: | ---: | ---: | ---: |');
   const misses: string[] = [];
   for (const name of names) {
     const { cycles, shortScale, ...shape } = ROWS.get(name)!;
     const row = { ...shape, cycles: Math.ceil(cycles * scale * (values.short ? shortScale : 1)) };
-    const ours = await count(row, build, port, values.node);
+    const first = count(row, build, port, values.node);
+    // Processor times are comparable only if both builds meet the same machine.
+    if (values.node === '') await first;
+    const second =
+      other === undefined ? undefined : count(row, other, port + PORTS_PER_RUN, values.node);
+    const [ours, theirs] = await Promise.all([first, second]);
     print(name, ours);
-    if (other === undefined) continue;
-    const theirs = await count(row, other, port, values.node);
+    if (theirs === undefined) continue;
     print(`${name}, against`, theirs);
     const instructions = ours.instructions && ours.instructions / theirs.instructions!;
     const bytes = ours.bytes / theirs.bytes;
-    console.log(`| ${name}, ratio | ${instructions?.toFixed(3) ?? ''} | | ${bytes.toFixed(3)} | |`);
+    const cpu = ours.cpuMicros && ours.cpuMicros / theirs.cpuMicros!;
+    const ratios = [instructions, undefined, cpu, bytes].map((one) => one?.toFixed(3) ?? '');
+    console.log(`| ${name}, ratio | ${ratios.join(' | ')} | | |`);
     if (Math.max(instructions ?? 0, bytes) > ratioMax) misses.push(name);
   }
   if (misses.length > 0) throw new Error(`the ratio exceeds ${ratioMax} in ${misses.join(', ')}`);

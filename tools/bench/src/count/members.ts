@@ -19,6 +19,7 @@ const report = Buffer.of(Report.starting);
 const order = Buffer.of(Order.idle);
 const collections = new GCProfiler();
 let usedAtStart = 0;
+let cpuAtStart = process.cpuUsage();
 
 /** A child inherits Cachegrind's counts, and writes them out when it fails to start. */
 function saveCounts(): void {
@@ -29,15 +30,17 @@ function begin(): void {
   collections.start();
   usedAtStart = getHeapStatistics().used_heap_size;
   saveCounts();
+  cpuAtStart = process.cpuUsage();
 }
 
 function end(): void {
+  const { user, system } = process.cpuUsage(cpuAtStart);
   saveCounts();
   let allocated = getHeapStatistics().used_heap_size - usedAtStart;
   for (const { beforeGC, afterGC } of collections.stop().statistics) {
     allocated += beforeGC.heapStatistics.usedHeapSize - afterGC.heapStatistics.usedHeapSize;
   }
-  writeSync(1, `allocated ${allocated}\n`);
+  writeSync(1, `allocated ${allocated}\nprocessor ${user + system}\n`);
   process.exit(0);
 }
 

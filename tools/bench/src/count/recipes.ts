@@ -55,32 +55,53 @@ const etcd: Recipe = async (socket, name) => {
 const GET_CHILDREN_2 = 12;
 const EPHEMERAL_SEQUENTIAL = 3;
 
-const zookeeper: Recipe = async (socket, name, owner) => {
+/** Where the path begins in a watch event. */
+const EVENT_PATH_AT = 28;
+
+interface ZookeeperSession {
+  call(type: number, body: Buffer): Promise<zk.Reply>;
+  /** By path. */
+  readonly watchers: Map<string, () => void>;
+}
+
+async function openZookeeper(socket: Socket): Promise<ZookeeperSession> {
   const frames = new zk.FrameSplitter();
-  let answer = (_: Buffer): void => {};
-  let notify = (): void => {};
+  const answers: ((payload: Buffer) => void)[] = [];
+  const watchers = new Map<string, () => void>();
   let xid = 0;
   socket.on('data', (chunk: Buffer) => {
     frames.push(chunk);
     for (const payload of frames.take()) {
-      if (payload.readInt32BE() === zk.EVENT_XID) notify();
-      else if (payload.readInt32BE() !== zk.PING_XID) answer(payload);
+      if (payload.readInt32BE() === zk.EVENT_XID)
+        watchers.get(payload.toString('latin1', EVENT_PATH_AT))?.();
+      else if (payload.readInt32BE() !== zk.PING_XID) answers.shift()!(payload);
     }
   });
   const exchange = (bytes: Buffer): Promise<Buffer> =>
     new Promise((resolve) => {
-      answer = resolve;
+      answers.push(resolve);
       socket.write(bytes);
     });
-  const call = async (type: number, body: Buffer): Promise<zk.Reply> =>
-    zk.readMessage(await exchange(zk.requestFrame(++xid, type, body))) as zk.Reply;
   await exchange(zk.connectFrame({ timeoutMs: 30_000 }));
+  return {
+    call: async (type, body) =>
+      zk.readMessage(await exchange(zk.requestFrame(++xid, type, body))) as zk.Reply,
+    watchers,
+  };
+}
+
+const zookeeperSessions = new WeakMap<Socket, Promise<ZookeeperSession>>();
+
+/** Contenders that get the same socket share its session. */
+const zookeeper: Recipe = async (socket, name, owner) => {
+  if (!zookeeperSessions.has(socket)) zookeeperSessions.set(socket, openZookeeper(socket));
+  const { call, watchers } = await zookeeperSessions.get(socket)!;
   await call(zk.Op.create, zk.body.create(`/${name}`));
   const numberOf = (node: string): string => node.slice(-10);
   let path = '';
   return {
     async acquire() {
-      const guid = createHash('md5').update(`${owner} ${xid}`).digest('hex');
+      const guid = createHash('md5').update(`${owner} ${path}`).digest('hex');
       const create = zk.body.create(`/${name}/_c_${guid}-lock-`, '', EPHEMERAL_SEQUENTIAL);
       path = (await call(zk.Op.create, create)).body.text();
       for (;;) {
@@ -88,11 +109,11 @@ const zookeeper: Recipe = async (socket, name, owner) => {
         const ahead = nodes.filter((node) => numberOf(node) < numberOf(path));
         if (ahead.length === 0) return;
         const last = ahead.reduce((a, b) => (numberOf(a) > numberOf(b) ? a : b));
-        const deleted = new Promise<void>((resolve) => {
-          notify = resolve;
-        });
-        const { error } = await call(zk.Op.getData, zk.body.read(`/${name}/${last}`, true));
+        const watched = `/${name}/${last}`;
+        const deleted = new Promise<void>((resolve) => watchers.set(watched, resolve));
+        const { error } = await call(zk.Op.getData, zk.body.read(watched, true));
         if (error === 0) await deleted;
+        watchers.delete(watched);
       }
     },
     release: async () => assert.equal((await call(zk.Op.delete, zk.body.delete(path))).error, 0),

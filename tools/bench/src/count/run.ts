@@ -14,6 +14,8 @@ import { type Lock, type Protocol, RECIPES } from './recipes.ts';
 export interface Row {
   readonly protocol: Protocol;
   readonly clients: number;
+  /** Only for ZooKeeper. By default each client has its own. */
+  readonly sessions?: number;
   readonly isShared: boolean;
   readonly stepMs: number;
   /** As many again come first, and are not counted. */
@@ -31,7 +33,9 @@ export interface Setting {
 export interface Counted {
   readonly cycles: number;
   readonly steps: number;
+  readonly entries: number;
   readonly allocatedBytes: number;
+  readonly cpuMicros: number;
 }
 
 const PORTS = ['peer', 'etcd', 'zookeeper', 'redis', 'consul', 'admin'];
@@ -67,9 +71,12 @@ async function openLocks(
   );
   const leader = statuses.findIndex((status) => status.leader === status.header?.memberId);
   assert(leader >= 0, 'no leader was elected');
+  const sockets = Array.from({ length: row.sessions ?? row.clients }, (_, i) =>
+    open((leader + i) % MEMBERS.length, row.protocol),
+  );
   return Promise.all(
     Array.from({ length: row.clients }, (_, i) => {
-      const socket = open((leader + i) % MEMBERS.length, row.protocol);
+      const socket = sockets[i % sockets.length]!;
       const owner = `bench-client-${i}`;
       return RECIPES[row.protocol](socket, row.isShared ? 'bench-shared' : owner, owner);
     }),
@@ -100,18 +107,22 @@ export async function runRow(row: Row, setting: Setting): Promise<Counted> {
   let last: typeof now | undefined;
   let sinceCycle = 0;
   let observer: GrpcClient | undefined;
-  /** How many hash checks were due when the count began, and just before it ended. */
-  const checks: number[] = [];
+  /** The log's index when the count began, and just before it ended. */
+  const indexes: number[] = [];
   let isEnding = false;
-  const noteChecks = (): void =>
+  const noteIndex = (): void =>
     void observer!
       .call(etcdApi.MAINTENANCE.status, {})
-      .then(({ raftIndex }) => checks.push(Math.floor(raftIndex / hashCheckEntries)), fail);
+      .then(({ raftIndex }) => indexes.push(raftIndex), fail);
 
-  const cycle = async (lock: Lock): Promise<void> => {
+  const firstCycle = Promise.withResolvers<void>();
+  const cycle = async (lock: Lock, client: number): Promise<void> => {
+    // Contenders of one session that started together would stay neighbours in the queue.
+    if (client >= (row.sessions ?? row.clients)) await firstCycle.promise;
     while (last === undefined) {
       await lock.acquire();
       await lock.release();
+      firstCycle.resolve();
       now.cycles += 1;
       sinceCycle = 0;
     }
@@ -119,14 +130,14 @@ export async function runRow(row: Row, setting: Setting): Promise<Counted> {
   const nextOrder = (): number => {
     if (first === undefined && now.cycles >= row.cycles) {
       first = { ...now };
-      noteChecks();
+      noteIndex();
       return Order.begin;
     }
     if (first !== undefined && !isEnding && now.cycles >= first.cycles + row.cycles) {
       isEnding = true;
-      noteChecks();
+      noteIndex();
     }
-    if (checks.length === 2) {
+    if (indexes.length === 2) {
       last = { ...now };
       return Order.end;
     }
@@ -151,8 +162,15 @@ export async function runRow(row: Row, setting: Setting): Promise<Counted> {
     const [output] = await Promise.all([text(child.stdout!), once(child, 'close')]);
     const allocatedBytes = Number(/^allocated (\d+)$/m.exec(output)?.[1]);
     assert(first && last && allocatedBytes > 0, `the members ended early\n${output}`);
+    const checks = indexes.map((index) => Math.floor(index / hashCheckEntries));
     assert(checks[1]! > checks[0]!, 'the count spans no hash check; raise --scale');
-    return { cycles: last.cycles - first.cycles, steps: last.steps - first.steps, allocatedBytes };
+    return {
+      cycles: last.cycles - first.cycles,
+      steps: last.steps - first.steps,
+      entries: indexes[1]! - indexes[0]!,
+      allocatedBytes,
+      cpuMicros: Number(/^processor (\d+)$/m.exec(output)?.[1]),
+    };
   } finally {
     child.on('error', () => {}).kill('SIGKILL');
     for (const socket of sockets) socket.destroy();
