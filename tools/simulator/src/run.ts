@@ -95,7 +95,12 @@ class Run {
       this.#workload.start();
       if (settings.work) {
         const [nodes, { members }] = [this.#nodes, this.#workload];
-        this.#story = beginStory(settings.work, { world, oracle, settings, nodes, members });
+        const finish = beginStory(settings.work, { world, oracle, settings, nodes, members });
+        this.#story = () => {
+          // The story's end expects runs on time. With the long tail, a commit can take a second.
+          this.#cluster.wires.weather.tailShare = 0;
+          finish();
+        };
       }
       world.run(settings.faultsMs * 1000);
       if (world.violation === undefined) this.#checkLiveness();
