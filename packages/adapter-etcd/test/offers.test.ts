@@ -44,8 +44,21 @@ it.each([
   ['shop/report.job/', { every: 1000 }, /^7 .* write "shop\/report.job\/"$/],
   ['old.job/', { every: 1000 }, /^7 .* write "old\/"$/],
   ['pay/mail.job/', { every: 1000 }, /^9 .* the key "pay\/mail\/last". Move that key/],
+  [`${'n'.repeat(1000)}.job/`, { every: 1000 }, /^7 .* the job "n{200}"\.\.\. needs/],
 ])('checks the offer %s %j', async (key, offer, expected) => {
   expect(await check(server, key, offer, pay)).toMatch(expected);
+});
+
+it('checks an offer through the JSON gateway', async () => {
+  const url = `http://127.0.0.1:${server.handle.port}/v3/lockstep/checkoffer`;
+  const answer = async (every: number) => {
+    const [key, value] = ['pay/report.job/', JSON.stringify({ every })].map((text) => btoa(text));
+    const body = JSON.stringify({ success: [{ request_put: { key, value } }] });
+    const headers = { authorization: `${pay.get('token')[0]}` };
+    return (await fetch(url, { method: 'POST', headers, body })).json();
+  };
+  expect(await answer(1000)).toMatchObject({ succeeded: true });
+  expect(await answer(999)).toMatchObject({ code: 3, message: expect.stringContaining('not 999') });
 });
 
 it('refuses every offer below its feature level', async () => {

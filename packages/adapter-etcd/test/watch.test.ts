@@ -1,4 +1,4 @@
-import { afterEach, beforeEach, describe, expect, it } from 'vitest';
+import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
 import {
   WatchCreateRequest_FilterType as Filter,
   type WatchCreateRequest,
@@ -317,5 +317,26 @@ describe('after events were skipped by a snapshot', () => {
     await put('a', '2');
     expect(told(await stream.next())).toEqual(['PUT a=1@2']);
     expect(told(await stream.next())).toEqual(['PUT a=2@3']);
+  });
+});
+
+describe('a watcher of one key from the past', () => {
+  it.each([
+    [7, 'scans no other changes', false],
+    [9, 'scans', true],
+  ])('gets %i versions in order, and %s', async (versions, _, scans) => {
+    await put('k', 'too early');
+    const expected: string[] = [];
+    for (let at = 0; at < versions; at++) {
+      const { revision } = (await (at === 2 ? del('k') : put('k', `${at}`))).header!;
+      expected.push(at === 2 ? `DELETE k@${revision}` : `PUT k=${at}@${revision}`);
+      await put('other');
+    }
+    const scan = vi.spyOn(server.replica.state, 'changesBetween');
+    await created({ key: b('k'), startRevision: 3 });
+    expect(told(await stream.next())).toEqual(expected);
+    expect(scan.mock.calls.length > 0).toBe(scans);
+    const { revision } = (await put('k', 'live')).header!;
+    expect(told(await stream.next())).toEqual([`PUT k=live@${revision}`]);
   });
 });

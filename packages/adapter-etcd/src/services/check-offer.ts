@@ -1,6 +1,6 @@
 // Tells a client at its call, and not at the first due time, why its job or group cannot run.
 import { folderOf, kindOf, mistakeIn, nameOf } from '@lockstep/controller';
-import { type ByteString, fromByteString, SINCE, utf8Text } from '@lockstep/model';
+import { quotedKey, SINCE } from '@lockstep/model';
 import type { TxnRequest, TxnResponse } from '../gen/rpc.ts';
 import type { EtcdServer } from '../local/server.ts';
 import { workKeysOf } from '../local/work/keys.ts';
@@ -15,7 +15,6 @@ const refusal = (code: RpcError['code'], why: string): RpcError => ({
   code,
   message: `lockstep: ${why}`,
 });
-const quoted = (key: ByteString): string => JSON.stringify(utf8Text(fromByteString(key)));
 
 function refusalOf(server: EtcdServer, { success }: TxnRequest, call: Call): RpcError | undefined {
   const { state } = server.replica;
@@ -36,7 +35,7 @@ function refusalOf(server: EtcdServer, { success }: TxnRequest, call: Call): Rpc
     const error = access.write(range) ?? access.read(range);
     if (error === undefined) continue;
     if (error !== 'PERMISSION_DENIED') return rpcError(error);
-    const why = `the ${kind} ${quoted(name)} needs the right to read and write ${quoted(prefix)}`;
+    const why = `the ${kind} ${quotedKey(name)} needs the right to read and write ${quotedKey(prefix)}`;
     return refusal(StatusCode.PermissionDenied, why);
   }
   const mistake = mistakeIn(kind, put.value);
@@ -47,8 +46,8 @@ function refusalOf(server: EtcdServer, { success }: TxnRequest, call: Call): Rpc
     .find(({ key, lease }) => lease === 0n && !isMirrorName(key));
   if (data === undefined) return undefined;
   const why =
-    `each run holds the lock ${quoted(name)}, which would wait for ever for the key ` +
-    `${quoted(data.key)}. Move that key, or rename the job.`;
+    `each run holds the lock ${quotedKey(name)}, which would wait for ever for the key ` +
+    `${quotedKey(data.key)}. Move that key, or rename the job.`;
   return refusal(StatusCode.FailedPrecondition, why);
 }
 

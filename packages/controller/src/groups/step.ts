@@ -1,5 +1,5 @@
 // One step of a group: from its keys and the time to one transaction.
-import { type ByteString, fromByteString, utf8Text } from '@lockstep/model';
+import { type ByteString, quotedKey } from '@lockstep/model';
 import { planOf } from '../formats/group-plan.ts';
 import { parseMarked, update } from '../formats/json.ts';
 import {
@@ -47,8 +47,6 @@ export interface GroupContext {
   readonly expired: ReadonlySet<string> | undefined;
 }
 
-const quoted = (name: ByteString): string => JSON.stringify(utf8Text(fromByteString(name)));
-
 export function stepGroup(
   keys: Keys,
   folder: Folder,
@@ -94,7 +92,7 @@ export function stepGroup(
   const plan = storedPlan && planOf(storedPlan.value);
   const foreign = storedPlan && !plan ? planKey : storedStandings && !wasManaged && standingsKey;
   if (foreign) {
-    const why = `${quoted(foreign)} was not written for a group. Delete it, or rename the group.`;
+    const why = `${quotedKey(foreign)} was not written for a group. Delete it, or rename the group.`;
     for (const offer of offers) refuse(offer, why);
     return done();
   }
@@ -106,7 +104,7 @@ export function stepGroup(
   const members: Offer<GroupTerms>[] = [];
   for (const offer of offers) {
     const why =
-      `Group ${quoted(nameOf(folder))} has live instances with ${partitions} partitions, not ` +
+      `Group ${quotedKey(nameOf(folder))} has live instances with ${partitions} partitions, not ` +
       `${offer.partitions}. Use the same number. To change it, first stop all of them.`;
     if (offer.partitions !== partitions) refuse(offer, why);
     else if (isManaged) members.push(offer);

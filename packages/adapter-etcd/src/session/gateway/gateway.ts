@@ -44,9 +44,8 @@ export class Gateway {
     this.#server = server;
     const valuesMax = partsMax(server.settings.txnOperationsMax);
     const byPath = new Map(routes.map((route) => [route.rpc.path, route]));
-    for (const [path, rpcPath, stem] of [...PATHS, CHECK_OFFER_PATH]) {
-      const isOurs = rpcPath.startsWith('/lockstep.');
-      const packageName = isOurs ? 'etcdserverpb' : rpcPath.slice(1, rpcPath.lastIndexOf('.'));
+    for (const [path, rpcPath, stem, named] of [...PATHS, CHECK_OFFER_PATH]) {
+      const packageName = named ?? rpcPath.slice(1, rpcPath.lastIndexOf('.'));
       const route = byPath.get(rpcPath)!;
       this.#endpoints.set(path, {
         route,

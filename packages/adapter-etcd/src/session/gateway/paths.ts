@@ -1,11 +1,24 @@
 import * as api from '../../wire/api.ts';
 import { CHECK_OFFER } from '../../wire/check-offer.ts';
 
-/** A POST path of the JSON gateway, its RPC, and the stem of its message names. */
-export type PathRow = readonly [path: string, rpcPath: string, messages: string];
+/**
+ * A POST path of the JSON gateway, its RPC, the stem of its message names, and their package if
+ * that is not the RPC's.
+ */
+export type PathRow = readonly [
+  path: string,
+  rpcPath: string,
+  messages: string,
+  packageName?: string,
+];
 
 /** etcd does not have this path, but it has its messages. */
-export const CHECK_OFFER_PATH: PathRow = ['/v3/lockstep/checkoffer', CHECK_OFFER.path, 'Txn'];
+export const CHECK_OFFER_PATH: PathRow = [
+  '/v3/lockstep/checkoffer',
+  CHECK_OFFER.path,
+  'Txn',
+  'etcdserverpb',
+];
 
 export const PATHS: readonly PathRow[] = [
   ['/v3/kv/range', api.KV.range.path, 'Range'],
