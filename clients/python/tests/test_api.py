@@ -24,6 +24,17 @@ def test_acquire_and_release(client, name, is_free, lockstep_server):
         lock.release()
 
 
+def test_the_fixture_makes_a_job_due(client, name, lockstep_server):
+    runs = queue.SimpleQueue()
+    with ThreadPoolExecutor() as pool:
+        pool.submit(client.schedule, name, lambda _, run: runs.put(run), every=86_400 * 365)
+        try:
+            lockstep_server.make_due(name)
+            assert runs.get(timeout=60).due.timestamp() % (86_400 * 365) == 0
+        finally:
+            client.close()
+
+
 def test_another_thread_releases_only_through_the_hold(client, name, is_free):
     hold = (lock := client.lock(name)).acquire()
     with ThreadPoolExecutor() as pool:

@@ -23,6 +23,10 @@ class Server:
         """Takes the lock from its holder, as an expiry would. Raises if it is not held."""
         self._post(f"/expire?{urlencode({'name': name})}")
 
+    def make_due(self, name: str) -> None:
+        """Runs a scheduled job for its next due time now. Returns when that run has begun."""
+        self._post(f"/make-due?{urlencode({'name': name})}")
+
     def disconnect(self) -> None:
         """Closes all clients' connections and turns new ones away. Leases keep running out."""
         self._post("/disconnect")
