@@ -5,6 +5,7 @@ import { type Drain, type Folder, idAfter, kindOf, PART } from './formats/keys.t
 import { Remainders } from './groups/remainders.ts';
 import { ReportCache } from './groups/report-cache.ts';
 import { stepGroup } from './groups/step.ts';
+import { Backlog, ORDERS_AHEAD } from './jobs/backlog.ts';
 import { Fleet } from './jobs/fleet.ts';
 import { stepJob } from './jobs/step.ts';
 import type { Change, Keys, Now, Step } from './store.ts';
@@ -17,7 +18,20 @@ const FAULT_MS = 60_000;
 /** Groups look at each other's remainders at most this often. */
 const REMAINDERS_MS = 1000;
 
-export type OnFault = (folder: Folder, error: unknown) => void;
+type OnFault = (folder: Folder, error: unknown) => void;
+
+export interface ControllerOptions {
+  /**
+   * Clients write the keys that a step reads. With this, a step that throws holds up only its own
+   * job or group, instead of ending one leader after another.
+   */
+  readonly onFault?: OnFault | undefined;
+  /** An owner with this many orders that it has not begun is in a burst. Tests lower it. */
+  readonly ordersAhead?: number | undefined;
+}
+
+/** `outdated` if one of the change's conditions has failed. */
+export type Settlement = 'made' | 'outdated' | 'refused';
 
 export class Controller {
   readonly #index: WorkIndex;
@@ -26,8 +40,12 @@ export class Controller {
   readonly #fleet = new Fleet();
   readonly #remainders = new Remainders();
   readonly #reports = new ReportCache();
-  /** These get no step until their change is settled. */
-  readonly #writing = new Set<Folder>();
+  readonly #backlog: Backlog;
+  /**
+   * These get no step until their change is settled. Each counts down the writes of a final step,
+   * and so ends at 0 only if no other key has changed. Any other step begins below 0.
+   */
+  readonly #writing = new Map<Folder, number>();
   /** The key of each running attempt's hold, both ways. */
   readonly #jobOfLock = new Map<ByteString, Folder>();
   readonly #lockOfJob = new Map<Folder, ByteString>();
@@ -37,11 +55,8 @@ export class Controller {
   #needsReview = true;
   #remaindersAt = 0;
 
-  /**
-   * Clients write the keys that a step reads. With `onFault`, a step that throws holds up only its
-   * own job or group, instead of ending one leader after another.
-   */
-  constructor(index: WorkIndex, onFault?: OnFault) {
+  constructor(index: WorkIndex, { onFault, ordersAhead = ORDERS_AHEAD }: ControllerOptions = {}) {
+    this.#backlog = new Backlog(ordersAhead);
     this.#index = index;
     this.#onFault = onFault;
   }
@@ -59,8 +74,12 @@ export class Controller {
     const folder = subject ?? (this.#jobOfLock.size > 0 ? this.#jobOfLock.get(key) : undefined);
     if (folder === undefined) return false;
     this.#reports.forget(key);
+    const writesLeft = this.#writing.get(folder);
     if (folder === 'drains') this.#needsReview = true;
-    else this.#agenda.add(folder);
+    else if (writesLeft !== undefined) this.#writing.set(folder, writesLeft - 1);
+    else if (key !== folder + PART.report || !this.#backlog.noteReport(folder)) {
+      this.#agenda.add(folder);
+    }
     if (hasExpired && kindOf(folder) === 'group' && key.startsWith(folder + PART.offers)) {
       const ids = this.#expired.get(folder) ?? new Set();
       this.#expired.set(folder, ids.add(idAfter(folder + PART.offers, key)));
@@ -76,27 +95,36 @@ export class Controller {
       this.#remaindersAt = now.steady + REMAINDERS_MS;
       for (const folder of this.#remainders.groups()) this.#agenda.add(folder);
     }
-    for (const folder of this.#agenda.due(now)) {
-      if (this.#writing.has(folder)) continue;
-      const { change, wake } = this.#step(keys, folder, now);
+    this.#backlog.stamp(now, (owner) => this.#fleet.noteBegun(owner, now.steady));
+    for (const folder of this.#due(now)) {
+      if (this.#writing.has(folder)) {
+        this.#writing.set(folder, -1);
+        continue;
+      }
+      const { change, wake, isFinal } = this.#step(keys, folder, now);
       this.#agenda.plan(folder, wake);
-      if (change) this.#writing.add(folder);
+      if (change) this.#writing.set(folder, isFinal ? change.writes.length : -1);
       yield [folder, change];
     }
   }
 
-  /** `isRefused` unless the change was made, or one of its conditions has failed. */
-  settled(folder: Folder, isRefused: boolean, now: Now): void {
+  settled(folder: Folder, settlement: Settlement, now: Now): void {
+    const isAtRest = settlement === 'made' && this.#writing.get(folder) === 0;
     this.#writing.delete(folder);
-    if (isRefused) this.#agenda.plan(folder, { steady: now.steady + RETRY_MS });
-    else this.#agenda.add(folder);
+    if (settlement === 'refused') this.#agenda.plan(folder, { steady: now.steady + RETRY_MS });
+    else if (!isAtRest) this.#agenda.add(folder);
   }
 
   /** How long until `steps` may have work, if no key changes. */
   waitMs(now: Now): number {
-    if (this.#needsReview) return 0;
+    if (this.#needsReview || this.#backlog.hasWork) return 0;
     const ms = this.#remainders.hasChanged ? this.#remaindersAt - now.steady : Infinity;
     return Math.max(0, Math.min(ms, this.#agenda.waitMs(now)));
+  }
+
+  *#due(now: Now): Generator<Folder> {
+    yield* this.#agenda.due(now);
+    yield* this.#backlog.due();
   }
 
   #step(keys: Keys, folder: Folder, now: Now): Step {
@@ -111,7 +139,9 @@ export class Controller {
   }
 
   #job(keys: Keys, folder: Folder, now: Now): Step {
-    const step = stepJob(keys, folder, now, this.#fleet, this.#drains);
+    const reported = this.#backlog.remove(folder);
+    const step = stepJob(keys, folder, now, this.#fleet, this.#drains, reported);
+    if (step.awaited !== undefined) this.#backlog.add(folder, step.awaited);
     this.#jobOfLock.delete(this.#lockOfJob.get(folder) ?? '');
     this.#lockOfJob.delete(folder);
     if (step.lock !== undefined) {

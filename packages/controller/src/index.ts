@@ -1,4 +1,4 @@
-export { Controller, type OnFault } from './controller.ts';
+export { Controller, type ControllerOptions, type Settlement } from './controller.ts';
 export { type GroupReport, groupReportOf, planOf } from './formats/group-plan.ts';
 export {
   type JobControl,

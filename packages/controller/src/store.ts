@@ -45,4 +45,6 @@ export interface Step {
   readonly change?: Change | undefined;
   /** Step again when either clock has reached its time, even if no key has changed. */
   readonly wake?: Partial<Now> | undefined;
+  /** After the change, another step would do nothing before `wake`. */
+  readonly isFinal?: boolean;
 }

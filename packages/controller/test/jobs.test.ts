@@ -272,6 +272,17 @@ describe('attempts', () => {
     expect(runs.map(({ attempt }) => attempt)).toEqual([1, 2, 3, 4]);
   });
 
+  it('takes the revision of a start without a token for its token', () => {
+    const instance = Object.assign(join('a'), { isFrozen: true });
+    world.pass(HOUR);
+    const token = world.put('report/a', 'a', world.grant());
+    world.revision--;
+    world.put('report.job/report', { outcome: 'running', lock: 'report/a' });
+    world.pass(MINUTE);
+    expect(record().run).toMatchObject({ outcome: 'running', token });
+    expect(instance.order()).toBeDefined();
+  });
+
   it('fails an attempt at its time limit', () => {
     const instance = hanging('a', { ...HOURLY, timeLimit: MINUTE, attempts: 1 });
     world.pass(HOUR + MINUTE - 1);
@@ -301,6 +312,66 @@ describe('attempts', () => {
     expect(['a', 'b', 'c'].map((id) => runs.filter(({ by }) => by === id).length)).toEqual([
       10, 10, 10,
     ]);
+  });
+});
+
+describe('a burst', () => {
+  /** The owner `a` has two orders that it does not begin, and then begins the run of `report`. */
+  function burst(terms: object = HOURLY) {
+    world = new World({ ordersAhead: 2 });
+    const others = ['x', 'y'].map((name) => join('a', HOURLY, name));
+    const instance = hanging('a', terms);
+    for (const one of [...others, instance]) one.isFrozen = true;
+    world.pass(HOUR + 100);
+    instance.isFrozen = false;
+    world.pass(50);
+    return { instance, goOn: () => Object.assign(others[0]!, { isFrozen: false }) };
+  }
+  const TIMES = { startedAt: START + HOUR + 100, endedAt: START + HOUR + 150 };
+
+  it('records a short run in one step, with its true times, when the starts have caught up', () => {
+    const { instance, goOn } = burst();
+    const { steps } = world;
+    instance.end('succeeded');
+    world.pass(500);
+    expect([record().run.outcome, world.steps]).toEqual(['given', steps]);
+    goOn();
+    world.settle();
+    expect(history()).toMatchObject([{ outcome: 'succeeded', attempt: 1, ...TIMES }]);
+    expect([record('x').last.outcome, world.steps]).toEqual(['succeeded', steps + 2]);
+  });
+
+  it('records it after a while, if the other orders never begin', () => {
+    burst().instance.end('succeeded');
+    world.pass(2 * SECOND);
+    expect(history()).toMatchObject([{ outcome: 'succeeded', ...TIMES }]);
+  });
+
+  it.each<[string, (instance: ReturnType<typeof join>) => unknown]>([
+    ['the instance leaves', (instance) => instance.die()],
+    ['the leader changes', () => world.changeLeader()],
+    ['a library of 0.11.0 queues', () => world.put('report.job/run/1f-1', 'old:1', world.grant())],
+  ])('records it at once when %s', (_, happen) => {
+    const { instance } = burst();
+    instance.end('succeeded');
+    happen(instance);
+    world.settle();
+    expect([record().last.outcome, record().after]).toEqual(['succeeded', START + HOUR]);
+  });
+
+  it("holds up no other owner's record", () => {
+    burst();
+    join('b', { every: SECOND }, 'often');
+    world.pass(SECOND);
+    expect(record('often').last).toMatchObject({ due: START + HOUR + SECOND });
+  });
+
+  it.each([SECOND, MINUTE])('ends work at its time limit of %i ms', (timeLimit) => {
+    const { instance } = burst({ ...HOURLY, timeLimit, attempts: 1 });
+    world.pass(timeLimit - 51);
+    expect(instance.order()).toBeDefined();
+    world.pass(1);
+    expect(instance.order()).toBeUndefined();
   });
 });
 
@@ -339,6 +410,20 @@ describe('an operator', () => {
     world.control('report', { paused: undefined });
     world.settle();
     expect(hours()).toEqual([1, 2, 3]);
+  });
+
+  it('leaves a missed time out of the catch-up, if an operator has run it out of turn', () => {
+    join('a', { ...HOURLY, missed: 'all' });
+    world.control('report', { paused });
+    world.pass(6.5 * HOUR);
+    const requests = [{ due: START + 6 * HOUR }, { from: START + 3 * HOUR, to: START + 4 * HOUR }];
+    world.control('report', { requests });
+    world.settle();
+    world.changeLeader();
+    world.control('report', { paused: undefined });
+    world.pass(HOUR);
+    expect(hours()).toEqual([6, 3, 4, 1, 2, 5, 7]);
+    expect(record().runEarly).toBeUndefined();
   });
 
   it('runs the latest missed time once, if an operator has asked for it too', () => {
@@ -449,6 +534,12 @@ describe("other programs' keys", () => {
     world.put('report.job/record', '{"after":"yesterday"}');
     expect(join('b').order().refused).toMatch(/is no job's record/);
     expect(record()).toEqual({ after: 'yesterday' });
+  });
+
+  it('cuts a long name in a refusal', () => {
+    const name = 'n'.repeat(1000);
+    world.put(`${name}.job/record`, '{}');
+    expect(join('a', HOURLY, name).order().refused).toMatch(/^"n{200}"\.\.\. is no job's record/);
   });
 
   it("leaves data alone that only looks like a job's or a group's", () => {

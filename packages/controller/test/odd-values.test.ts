@@ -110,7 +110,7 @@ it('holds up only the job whose step throws', () => {
   const { get } = world;
   world.get = (key) => (key.startsWith('bad') ? JSON.parse('') : get(key));
   const onFault = vi.fn();
-  const steps = [...new Controller(index, onFault).steps(world, world.now)];
+  const steps = [...new Controller(index, { onFault }).steps(world, world.now)];
   expect(steps.flatMap(([folder, change]) => (change ? folder : []))).toEqual(['good.job/']);
   expect(onFault.mock.calls).toEqual([['bad.job/', expect.any(SyntaxError)]]);
 });

@@ -1,6 +1,12 @@
 // The controller over keys in memory, on virtual time.
 import { jobControlFields, jobControlOf, NO_CONTROL } from '../src/formats/job-control.ts';
-import { Controller, type Keys, type Stored, WorkIndex } from '../src/index.ts';
+import {
+  Controller,
+  type ControllerOptions,
+  type Keys,
+  type Stored,
+  WorkIndex,
+} from '../src/index.ts';
 
 export const START = Date.parse('2025-01-01T00:00:00Z');
 
@@ -10,12 +16,19 @@ export class World implements Keys {
   now = { wall: START, steady: 1 };
   /** The controller's transactions. */
   changes = 0;
+  steps = 0;
   /** The instances, which react to the keys. Each returns whether it has done anything. */
   readonly actors = new Set<() => boolean>();
   readonly #keys = new Map<string, Stored>();
   readonly #index = new WorkIndex();
-  #controller = new Controller(this.#index);
+  readonly #options: ControllerOptions;
+  #controller: Controller;
   #lastLease = 0n;
+
+  constructor(options: ControllerOptions = {}) {
+    this.#options = options;
+    this.#controller = new Controller(this.#index, options);
+  }
 
   get = (key: string) => this.#keys.get(key);
 
@@ -54,7 +67,7 @@ export class World implements Keys {
   }
 
   changeLeader() {
-    this.#controller = new Controller(this.#index);
+    this.#controller = new Controller(this.#index, this.#options);
   }
 
   /** Runs until nothing is left to do at this time. */
@@ -62,11 +75,12 @@ export class World implements Keys {
     for (let round = 0; ; round++) {
       if (round === 10_000) throw new Error('the controller does not come to rest');
       for (const [folder, change] of this.#controller.steps(this, this.now)) {
+        this.steps++;
         if (change === undefined) continue;
         this.changes++;
         this.revision++;
         for (const { key, text, lease = 0n } of change.writes) this.#write(key, text, lease);
-        this.#controller.settled(folder, false, this.now);
+        this.#controller.settled(folder, 'made', this.now);
         break;
       }
       const hasActed = [...this.actors].map((act) => act()).includes(true);

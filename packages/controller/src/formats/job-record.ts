@@ -1,10 +1,13 @@
 // A job's record. The libraries of 0.11.0 read and write it too, and ignore the newer fields.
-import { countOf, type Fields, isCount, isFields, parse, textOf } from './json.ts';
+import { countOf, type Fields, isCount, isFields, listOf, parse, textOf } from './json.ts';
 
 const OUTCOMES = [
   ...(['given', 'running', 'retrying', 'interrupted'] as const),
   ...(['succeeded', 'failed', 'abandoned', 'cancelled'] as const),
 ];
+
+/** Further times that an operator runs early run again in their turn. */
+export const RUN_EARLY_MAX = 1000;
 
 /** One due time, through all its attempts. */
 export interface Run {
@@ -53,6 +56,8 @@ export interface JobRecord {
   /** Another unfinished run, which waits for `run`. One of the two is manual. */
   readonly waiting?: Run | undefined;
   readonly gap?: Gap | undefined;
+  /** Missed times after `next` that an operator has run, and that the catch-up leaves out. */
+  readonly runEarly?: readonly number[] | undefined;
 }
 
 function runOf(fields: unknown): Run | undefined {
@@ -100,7 +105,9 @@ export function jobRecordOf(bytes: Uint8Array): JobRecord | undefined {
   const isStale = fields.reading !== undefined && (fields.readingOf ?? next) !== next;
   const reading = isStale ? 0 : countOf(fields.reading);
   const [last, gap] = [runOf(fields.last), gapOf(fields.gap)];
-  return { schedule, after, next, reading, run, waiting, last, gap };
+  const early = listOf(fields.runEarly).slice(0, RUN_EARLY_MAX);
+  const runEarly = early.length > 0 ? early.filter((time) => isCount(time)) : undefined;
+  return { schedule, after, next, reading, run, waiting, last, gap, runEarly };
 }
 
 /** A library of 0.11.0 would set `after` back to a manual run's time, so that run is hidden. */

@@ -1,6 +1,7 @@
 // What an instance says about the run that it was given.
 import type { ByteString } from '@lockstep/model';
 import { toByteString, utf8Bytes } from '@lockstep/model';
+import type { Stored } from '../store.ts';
 import { countOf, parse, textOf } from './json.ts';
 
 const OUTCOMES = ['given', 'running', 'succeeded', 'failed', 'stopped', 'lost'] as const;
@@ -21,13 +22,14 @@ export interface JobReport {
 const UNREADABLE = `the report must be JSON with an outcome: ${OUTCOMES.slice(1).join(', ')}`;
 
 /** A report that cannot be read is a failure, so that the worker's author sees why. */
-export function jobReportOf(bytes: Uint8Array): JobReport {
-  const fields = parse(bytes) ?? {};
+export function jobReportOf({ value, modRevision }: Stored): JobReport {
+  const fields = parse(value) ?? {};
   const outcome = OUTCOMES.find((one) => one === fields.outcome);
   const { lock, output } = fields;
   return {
     outcome: outcome ?? 'failed',
-    token: countOf(fields.token) ?? 0,
+    // The transaction that takes the lock may also report the start, before it knows its token.
+    token: countOf(fields.token) ?? (outcome === 'running' ? modRevision : 0),
     lock: typeof lock === 'string' ? toByteString(utf8Bytes(lock)) : undefined,
     error: outcome ? textOf(fields.error) : UNREADABLE,
     exitCode: countOf(fields.exitCode),

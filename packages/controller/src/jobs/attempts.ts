@@ -1,7 +1,7 @@
 // Follows the run that an instance was given, from its start to its end.
 import { probe } from '@lockstep/model';
 import type { Attempt } from '../formats/job-history.ts';
-import type { Run } from '../formats/job-record.ts';
+import { RUN_EARLY_MAX, type Run } from '../formats/job-record.ts';
 import type { JobReport } from '../formats/job-report.ts';
 import { nameOf } from '../formats/keys.ts';
 import { storedSchedule } from '../time/schedule.ts';
@@ -10,29 +10,41 @@ import { changeRun, type Draft, finish, hasReached, pass } from './draft.ts';
 
 type Details = Partial<Pick<JobReport, 'error' | 'exitCode' | 'output'>>;
 
-/** A run that begins or is cancelled uses its time up. So does a request for the time to come. */
+/** A run that begins or is cancelled uses its time up. So does one on request. */
 function useTime(draft: Draft, { due, reading = due, isManual }: Run): void {
-  const { after, next, schedule: text } = draft.record;
+  const { after, next, schedule: text, runEarly = [] } = draft.record;
   const schedule = storedSchedule(text);
   const isComing = (): boolean =>
     due === next || (schedule !== undefined && due === scheduledTime(draft, schedule)?.time);
-  if (isManual ? !isComing() : due <= after) return;
+  if (isManual && !isComing()) {
+    const isMissed = due > after && schedule?.next(due - 1) === due && !runEarly.includes(due);
+    if (isMissed && runEarly.length < RUN_EARLY_MAX) {
+      draft.record = { ...draft.record, runEarly: [...runEarly, due] };
+    }
+    return;
+  }
+  if (!isManual && due <= after) return;
   if (schedule) pass(draft, schedule, { time: due, reading });
   else draft.record = { ...draft.record, after: due };
 }
 
 function begin(draft: Draft, run: Run, { token }: JobReport): void {
-  const { wall: startedAt, steady: since } = draft.now;
+  const { wall: startedAt, steady: since } = draft.reported?.first ?? draft.now;
   useTime(draft, run);
-  draft.fleet.noteBegun(run.owner, since);
+  if (!draft.reported) draft.fleet.noteBegun(run.owner, since);
   const fresh = { endedAt: undefined, error: undefined, exitCode: undefined };
   const attempt = run.attempt + 1;
   changeRun(draft, { ...run, ...fresh, outcome: 'running', attempt, token, startedAt, since });
 }
 
-function end(draft: Draft, outcome: Attempt['outcome'], details: Details = {}): void {
+function end(
+  draft: Draft,
+  outcome: Attempt['outcome'],
+  details: Details = {},
+  at = draft.now,
+): void {
   const { error, exitCode, output } = details;
-  const { wall: endedAt, steady: since } = draft.now;
+  const { wall: endedAt, steady: since } = at;
   const run = { ...draft.record.run!, endedAt, error, exitCode, since };
   const { due, attempt, owner, token, startedAt, isManual } = run;
   const times = { startedAt, endedAt };
@@ -70,7 +82,7 @@ export function readReport(draft: Draft): void {
   if (run.outcome === 'given') begin(draft, run, report);
   if (report.outcome === 'running') return;
   if (run.outcome === 'interrupted') probe('end reported after a loss');
-  end(draft, report.outcome, report);
+  end(draft, report.outcome, report, draft.reported?.latest);
   draft.report = undefined;
 }
 

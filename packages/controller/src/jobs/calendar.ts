@@ -60,7 +60,8 @@ export function scheduledTime(
   if (first.time > now.wall || offers.length === 0) return undefined;
   const { missed } = offers.at(-1)!;
   const due = missed === 'all' ? first : latestDue(schedule, first, now.wall);
-  return { ...due, skip: missed === 'none' && now.wall - due.time > LATE_MS_MAX };
+  const isTooLate = missed === 'none' && now.wall - due.time > LATE_MS_MAX;
+  return { ...due, skip: isTooLate || record.runEarly?.includes(due.time) === true };
 }
 
 /** Takes the first time out of the operators' requests. */

@@ -8,6 +8,7 @@ import type { Folder } from '../formats/keys.ts';
 import type { JobTerms, Offer } from '../formats/offers.ts';
 import type { Keys, Now } from '../store.ts';
 import { type Due, dueAfter, dueAt, type Schedule } from '../time/schedule.ts';
+import type { Reported } from './backlog.ts';
 import type { Fleet } from './fleet.ts';
 
 export interface Draft {
@@ -18,6 +19,8 @@ export interface Draft {
   /** The live instances, the oldest first, and those of them that are not drained. */
   readonly offers: readonly Offer<JobTerms>[];
   readonly available: readonly Offer<JobTerms>[];
+  /** If the report has waited for this step. */
+  readonly reported: Reported | undefined;
   record: JobRecord;
   control: JobControl;
   /** Without it, the instance can neither begin nor end the run. */
@@ -28,6 +31,8 @@ export interface Draft {
   ended?: Attempt;
   /** The key of the running attempt's hold. */
   lock?: ByteString | undefined;
+  /** The owner of an order that has not begun, if its reports may wait until `wake`. */
+  awaited?: string | undefined;
   wake: { wall?: number; steady?: number };
 }
 
@@ -63,7 +68,9 @@ export function pass(draft: Draft, schedule: Schedule, due: Due): void {
   // Operators know a job of 0.11.0's libraries by a record without it, also after a restore.
   const isOld = draft.offers.length === 0 && draft.record.reading === undefined;
   const reading = isOld ? undefined : found;
-  draft.record = { ...draft.record, schedule: schedule.text, after: due.time, next, reading };
+  const early = draft.record.runEarly?.filter((time) => time > due.time);
+  const times = { after: due.time, next, reading, runEarly: early?.length ? early : undefined };
+  draft.record = { ...draft.record, schedule: schedule.text, ...times };
 }
 
 /** Whether cluster time has reached `at`. If not, the job is stepped again then. */

@@ -25,14 +25,23 @@ function isLockInUse({ keys, folder }: Draft): boolean {
   return keys.under(queue, 100).some(({ key }) => !key.includes('/', queue.length));
 }
 
+/** Whether the instance still has time to begin. */
+function isAwaited(draft: Draft, { owner, since = 0, timeLimit = Infinity }: Run): boolean {
+  const { fleet, now } = draft;
+  const activeAt = Math.min(fleet.begunAt(owner), since + BUSY_MS_PER_RUN * fleet.size);
+  const until = Math.max(since, activeAt) + PATIENCE_MS + fleet.size;
+  if (hasReached(draft, until)) return false;
+  // Only a recorded start has its time limit watched.
+  if (now.steady + timeLimit >= until) draft.awaited = owner;
+  return true;
+}
+
 function mayKeepOrder(draft: Draft, run: Run, schedule: Schedule | undefined): boolean {
   const { available, fleet, now, control } = draft;
   const offer = available.find(({ id }) => id === run.instance);
   if (!offer || !schedule || !draft.order || !draft.report) return false;
   if (control.paused && !run.isManual) return false;
-  const givenAt = run.since ?? 0;
-  const activeAt = Math.min(fleet.begunAt(run.owner), givenAt + BUSY_MS_PER_RUN * fleet.size);
-  if (!hasReached(draft, Math.max(givenAt, activeAt) + PATIENCE_MS + fleet.size)) return true;
+  if (isAwaited(draft, run)) return true;
   if (run.attempt === 0 && !run.isManual) {
     const due = scheduledTime(draft, schedule);
     if (due?.time !== run.due || due.skip) return false;
@@ -131,4 +140,5 @@ export function giveRun(draft: Draft, schedule: Schedule, shunned: string | unde
   const terms = { instance, owner, attempts, timeLimit, since: now.steady };
   changeRun(draft, { ...run, ...terms, outcome: 'given' });
   draft.order = offer;
+  isAwaited(draft, draft.record.run!);
 }

@@ -1,5 +1,5 @@
 // One step of a job: from its keys and the time to one transaction.
-import { type ByteString, fromByteString, utf8Text } from '@lockstep/model';
+import { type ByteString, quotedKey } from '@lockstep/model';
 import { jobControlFields, jobControlOf, NO_CONTROL } from '../formats/job-control.ts';
 import { addToHistory, deleteHistory } from '../formats/job-history.ts';
 import { type JobRecord, jobRecordFields, jobRecordOf } from '../formats/job-record.ts';
@@ -10,6 +10,7 @@ import { deleteOrders, jobTermsOf, type Offer, offersIn } from '../formats/offer
 import type { Keys, Now, Step, Stored, Write } from '../store.ts';
 import { dueAt, type Schedule, unionOf } from '../time/schedule.ts';
 import { cancelRun, readReport, superviseAttempt } from './attempts.ts';
+import type { Reported } from './backlog.ts';
 import { adoptSchedule, resetJob, skipRestoredTimes } from './calendar.ts';
 import type { Draft } from './draft.ts';
 import type { Fleet } from './fleet.ts';
@@ -19,6 +20,8 @@ import { type Stopping, stoppingWork } from './stopping.ts';
 export interface JobStep extends Step {
   /** Step again when this key changes. */
   readonly lock?: ByteString | undefined;
+  /** See `Draft`. */
+  readonly awaited?: string | undefined;
 }
 
 type Refused = Offer<{ readonly refused: string }>;
@@ -53,7 +56,7 @@ function orderWrites(
  * run next, with a lower token, and a fence would refuse it. Without its key, it queues again.
  */
 function overtakenIn(queue: readonly Stored[], order: Stored, report: Stored): Stored[] {
-  const token = Math.min(jobReportOf(report.value).token, report.modRevision);
+  const token = Math.min(jobReportOf(report).token, report.modRevision);
   return queue.filter(({ createRevision: at }) => at > order.createRevision && at < token);
 }
 
@@ -63,6 +66,7 @@ export function stepJob(
   now: Now,
   fleet: Fleet,
   drains: readonly Drain[],
+  reported: Reported | undefined,
 ): JobStep {
   const own = [PART.record, PART.report, PART.control].map((part) => folder + part);
   const [recordKey, reportKey, controlKey] = own as [ByteString, ByteString, ByteString];
@@ -80,8 +84,7 @@ export function stepJob(
   fleet.note(folder, undefined);
 
   if (before === undefined) {
-    const name = JSON.stringify(utf8Text(fromByteString(recordKey)));
-    const refused = `${name} is no job's record. Delete it, or rename the job.`;
+    const refused = `${quotedKey(recordKey)} is no job's record. Delete it, or rename the job.`;
     const all = [...invalid, ...offers.map((offer) => ({ ...offer, refused }))];
     const writes = orderWrites(keys, folder, orders, all);
     // The job was retired by the deletion of its record.
@@ -99,9 +102,10 @@ export function stepJob(
     fleet,
     offers,
     available: offers.filter((offer) => !drains.some((one) => isDrainedBy(one, folder, offer))),
+    reported,
     record: before,
     control: asked ?? NO_CONTROL,
-    report: report && jobReportOf(report.value),
+    report: report && jobReportOf(report),
     order: ordered && 'kept',
     wake: {},
   };
@@ -148,14 +152,18 @@ export function stepJob(
   if (asked) writes.push(...update(controlKey, control, jobControlFields(draft.control)));
   if (ended) writes.push(...addToHistory(keys, folder, ended));
   if (order) fleet.note(folder, run!.owner);
+  // A library of 0.11.0 reads only the record, so beside one each report is recorded at once.
+  const isUsual = !hasRival && !stopping && !asked;
+  const rest = { wake, lock, awaited: isUsual ? draft.awaited : undefined };
   if (typeof order !== 'object') {
     if (report && !draft.report) writes.push({ key: reportKey, text: undefined });
-    return { ...stepOf(writes, stopping && [folder + PART.queue]), wake, lock };
+    const isFinal = isUsual && run === undefined && wake.wall !== undefined;
+    return { ...stepOf(writes, stopping && [folder + PART.queue]), ...rest, isFinal };
   }
   // Both keys get one revision, which the instance then expects of the report.
   const given = { due: run!.due, attempt: run!.attempt + 1 };
   writes.push(...update(folder + PART.jobOrders + order.id, undefined, given, order.stored.lease));
   writes.push(...update(reportKey, undefined, { outcome: 'given' }));
   expected.push([order.stored.key, order.stored.modRevision]);
-  return stepOf(writes, [folder + PART.queue]);
+  return { ...stepOf(writes, [folder + PART.queue]), ...rest, isFinal: isUsual };
 }

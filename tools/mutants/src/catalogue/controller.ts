@@ -73,8 +73,8 @@ export const JOBS: readonly Mutant[] = [
     edits: [
       {
         file: `${SOURCES}/jobs/attempts.ts`,
-        find: '= draft.now; useTime(draft, run);',
-        replace: '= draft.now;',
+        find: '?? draft.now; useTime(draft, run);',
+        replace: '?? draft.now;',
       },
     ],
   },
@@ -85,8 +85,8 @@ export const JOBS: readonly Mutant[] = [
     edits: [
       {
         file: `${SOURCES}/jobs/attempts.ts`,
-        find: 'end(draft, report.outcome, report);',
-        replace: "if (run.outcome !== 'interrupted') end(draft, report.outcome, report);",
+        find: 'end(draft, report.outcome, report,',
+        replace: "if (run.outcome !== 'interrupted') end(draft, report.outcome, report,",
       },
     ],
   },

@@ -78,7 +78,9 @@ export class MemberAdapters {
     this.#etcd = etcdEndpoint(replica, ports, { ...etcd, watchProgressIntervalMs: 500 });
     this.#clients = replica.clients;
     this.#consul = new ConsulApi({ replica, ...ports, datacenter: 'dc1', sessionTtlMinMs: 100 });
-    if (settings.work) new WorkRunner({ replica, clock: ports.clock });
+    // The stories have few jobs, so for half of the seeds one order makes a burst.
+    const ordersAhead = world.seed % 2 === 0 ? 1 : undefined;
+    if (settings.work) new WorkRunner({ replica, clock: ports.clock, ordersAhead });
     node.onEnd(() => this.#lost());
   }
 

@@ -1,7 +1,15 @@
-import { type Change, Controller, type Folder, type Now, type OnFault } from '@lockstep/controller';
+import {
+  type Change,
+  Controller,
+  type ControllerOptions,
+  type Folder,
+  type Now,
+  type Settlement,
+} from '@lockstep/controller';
 import { type Clock, SINCE, type Timer } from '@lockstep/model';
 import type { Replica } from '@lockstep/replica';
 import type { Failure } from '../../procedures/outcome.ts';
+import type { TxnResult } from '../../procedures/txn.ts';
 import { ETCD } from '../../state/keyspace.ts';
 import type { WorkKeys } from '../../state/work-keys.ts';
 import { encodeChange, workKeysOf } from './keys.ts';
@@ -14,10 +22,14 @@ const SLICE_MS = 4;
 const SLICE_STEPS = 500;
 const UNSETTLED_MAX = 100;
 
-interface WorkRunnerOptions {
+interface WorkRunnerOptions extends ControllerOptions {
   readonly replica: Replica;
   readonly clock: Clock;
-  readonly onFault?: OnFault;
+}
+
+function settlementOf(result: TxnResult | Failure): Settlement {
+  if (result.kind === 'failure') return 'refused';
+  return result.succeeded ? 'made' : 'outdated';
 }
 
 /**
@@ -27,7 +39,7 @@ interface WorkRunnerOptions {
 export class WorkRunner {
   readonly #replica: Replica;
   readonly #clock: Clock;
-  readonly #onFault: OnFault | undefined;
+  readonly #options: ControllerOptions;
   readonly #time: WorkClock;
   readonly #quota = new WorkQuota();
   /** A snapshot replaces it. */
@@ -40,8 +52,8 @@ export class WorkRunner {
   #isSoon = false;
   #isClosed = false;
 
-  constructor({ replica, clock, onFault }: WorkRunnerOptions) {
-    this.#onFault = onFault;
+  constructor({ replica, clock, ...options }: WorkRunnerOptions) {
+    this.#options = options;
     this.#replica = replica;
     this.#clock = clock;
     this.#time = new WorkClock(replica, clock);
@@ -107,7 +119,7 @@ export class WorkRunner {
     }
     if (this.#unsubscribe === undefined) this.#subscribe();
     if (replica.status().role !== 'leader') this.#controller = undefined;
-    else this.#controller ??= new Controller(index, this.#onFault);
+    else this.#controller ??= new Controller(index, this.#options);
   }
 
   #subscribe(): void {
@@ -133,18 +145,20 @@ export class WorkRunner {
   #submit(controller: Controller, folder: Folder, change: Change, now: Now): void {
     const release = this.#quota.reserve(this.#replica.state, folder, change);
     if (release === undefined) {
-      controller.settled(folder, true, now);
+      controller.settled(folder, 'refused', now);
       return;
     }
-    const settle = (isRefused: boolean): void => {
+    const settle = (settlement: Settlement): void => {
       release();
-      controller.settled(folder, isRefused, now);
+      controller.settled(folder, settlement, now);
       this.#soon();
     };
     this.#replica.submit(encodeChange(change, this.#replica.state.revision), {
       applied: (outcome) =>
-        settle(outcome.kind !== 'done' || (outcome.result as Failure).kind === 'failure'),
-      failed: () => settle(true),
+        settle(
+          outcome.kind === 'done' ? settlementOf(outcome.result as TxnResult | Failure) : 'refused',
+        ),
+      failed: () => settle('refused'),
     });
   }
 }
