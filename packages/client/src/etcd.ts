@@ -45,7 +45,7 @@ export type Operation =
   { range: RangeRequest } | { put: Put } | { delete: { key: Buffer; prevKv?: boolean } };
 
 /** Always a comparison for equality. */
-type Compare = KeyRange & { target: number } & (
+export type Compare = KeyRange & { target: number } & (
     | { version: number }
     | { createRevision: number }
     | { modRevision: number }

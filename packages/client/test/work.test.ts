@@ -1,16 +1,18 @@
 // What only this client's jobs and groups do. test/interop/clients has the scenarios of all clients.
 import { subscribe, unsubscribe } from 'node:diagnostics_channel';
 import { beforeEach, expect, it, onTestFinished, vi } from 'vitest';
+import { WatchOutput } from '../../adapter-etcd/src/services/watch/output.ts';
 import { EtcdFixture } from '../../adapter-etcd/test/etcd-fixture.ts';
 import { Session } from '../src/connection/session.ts';
 import { type JobOptions, type JobWork, RUN_DETAILS } from '../src/index.ts';
+import { Place } from '../src/queue/place.ts';
 import { aborted, LONG, useMember } from './harness.ts';
 import { DAILY, jobKeys, LAST } from './jobs.ts';
 
 const member = useMember();
 let name: string;
 let warnings: string[];
-const { miss, recorded, history } = jobKeys(member, () => name);
+const { miss, ask, recorded, history } = jobKeys(member, () => name);
 
 beforeEach(({ task }) => {
   [name, warnings] = [task.id, []];
@@ -91,6 +93,74 @@ it('begins a run whose first report was written and not answered', async () => {
   await expect.poll(async () => `${await reader.get(`${name}.job/report`)}`).toContain('running');
   wire.reset();
   await recorded({ due: LAST, attempt: 1, outcome: 'succeeded' });
+});
+
+it('sends two transactions for a run, and leaves no key of its lock', async () => {
+  const client = await member.connect();
+  void client.schedule(name, { ...DAILY, ...LONG }, () => undefined);
+  await expect.poll(() => member.queue(`${name}.job/instances`)).toHaveLength(1);
+  const calls = vi.spyOn(Session.prototype, 'call');
+  onTestFinished(() => calls.mockRestore());
+  await ask({ requests: [{ due: LAST }] });
+  await recorded({ outcome: 'succeeded' });
+  expect(await member.queue(name)).toEqual([]);
+  await client.close();
+  const sent = calls.mock.calls.map(([{ encode }, request]) => Buffer.from(encode(request)));
+  expect(sent.filter((bytes) => bytes.includes(`${name}/`))).toHaveLength(2);
+  expect(sent.filter((bytes) => bytes.includes(`${name}.job/report`))).toHaveLength(2);
+});
+
+it('counts the success of work whose lock was removed just before it returned', async () => {
+  const work = vi.fn(async () => {
+    const [own] = await member.queue(name);
+    await member.delete(own!.key);
+  });
+  // The holder must not hear of it.
+  const watch = vi.spyOn(Place.prototype, 'watchAfter').mockReturnValue();
+  onTestFinished(() => watch.mockRestore());
+  const client = await start(work);
+  await expect.poll(async () => (await history()).at(-1)?.outcome).toBe('succeeded');
+  await client.close();
+  expect(work).toHaveBeenCalledOnce();
+});
+
+it('counts no loss if it is stopped while its first report has no answer', async () => {
+  await miss();
+  const [wire, stop, work] = [await member.wire(), new AbortController(), vi.fn()];
+  const client = await member.connect({ endpoints: wire.address });
+  wire.onRequest = (chunk) => {
+    if (!chunk.includes('"running"')) return;
+    [wire.state, wire.onRequest] = ['deaf', () => undefined];
+  };
+  const call = client.schedule(name, { ...DAILY, ...LONG, signal: stop.signal }, work);
+  await expect.poll(() => member.queue(name)).toHaveLength(1);
+  stop.abort();
+  wire.reset();
+  await call;
+  await recorded({ attempt: 1, outcome: 'stopped' });
+  expect(work).not.toHaveBeenCalled();
+});
+
+it('opens at most 64 watches at a time, and all of them in the end', async () => {
+  const client = await member.connect();
+  const [replies, started] = [[] as (() => void)[], new Set<number>()];
+  const { notice } = WatchOutput.prototype;
+  const heldBack = vi.spyOn(WatchOutput.prototype, 'notice');
+  heldBack.mockImplementation(function (this: WatchOutput, ...words) {
+    if (words[1].created) replies.push(() => notice.apply(this, words));
+  });
+  onTestFinished(() => heldBack.mockRestore());
+  for (let job = 0; job < 100; job++) {
+    void client.schedule(`${name}-${job}`, { every: 1000, ...LONG }, () => started.add(job));
+  }
+  await expect.poll(() => member.queue(`${name}-99.job/instances`)).toHaveLength(1);
+  await expect.poll(() => replies.length).toBeGreaterThanOrEqual(64);
+  // An answer on the same connection shows that the member has read all that was sent before.
+  await client.get(name);
+  expect(replies).toHaveLength(64);
+  heldBack.mockRestore();
+  for (const reply of replies) reply();
+  await expect.poll(() => started.size).toBe(100);
 });
 
 it('keeps offers out of the events and the status', async () => {

@@ -11,7 +11,28 @@ import {
   TIMER_MS_MAX,
 } from '../arguments.ts';
 import { RefusedError } from '../errors.ts';
-import { idOf, type KeyRange, type KeyValue, prefixRange } from '../etcd.ts';
+import {
+  type Compare,
+  idOf,
+  type KeyRange,
+  type KeyValue,
+  type Operation,
+  prefixRange,
+} from '../etcd.ts';
+
+/** A condition and a write, for a transaction that has others too. */
+export interface Addition {
+  readonly compare: Compare;
+  readonly operation: Operation;
+}
+
+/** A write that goes with the join of a free lock. If the lock is busy, the join goes alone. */
+export interface Rider {
+  /** `key` is the contender's. */
+  take(key: Buffer): Addition | undefined;
+  /** `token` is also the revision of the write, or undefined if that was not made. */
+  answered(token: number | undefined): void;
+}
 
 export interface Claim {
   readonly kind: Diagnostics['wait']['kind'];
@@ -25,6 +46,7 @@ export interface Claim {
   readonly waitMs: number;
   /** See `JOINT_OWNER`. */
   readonly jointOwner: string | undefined;
+  readonly rider?: Rider | undefined;
 }
 
 /**

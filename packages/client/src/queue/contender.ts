@@ -22,6 +22,7 @@ import {
   type WatchEvent,
 } from '../etcd.ts';
 import {
+  type Addition,
   blockedByData,
   blockersOf,
   type Claim,
@@ -121,7 +122,7 @@ export class Contender {
   /** Returns undefined if the queues must be read again. */
   async #join(): Promise<Position | undefined> {
     const { connection, joins, renewals } = this.#context;
-    const { names, waitMs } = this.#claim;
+    const { names, waitMs, rider } = this.#claim;
     const [signal, since] = [this.#signal, clock.now()];
     const turn = joins.enter(signal);
     if (turn) await turn;
@@ -139,6 +140,18 @@ export class Contender {
         if (own.createRevision <= revision) place.removed = names[0];
       };
       if (this.#claim.jointOwner !== undefined) return adopt(await this.#joinJointly(place));
+      const addition = rider?.take(place.keys[0]!);
+      if (addition) {
+        const reply = await connection.call(place.method, this.#ride(place, addition), options);
+        const own = reply.succeeded ? undefined : reply.responses[0]!.range!.kvs[0];
+        const token = reply.succeeded ? reply.header.revision : own?.createRevision;
+        rider!.answered(token);
+        if (own !== undefined) return adopt(own);
+        if (token !== undefined) {
+          place.joined(token);
+          return { ahead: [[]], revision: token, refusal: undefined };
+        }
+      }
       // A caller that will not wait stays out of the queue, where it would make others look busy.
       for (let onlyIfFree = waitMs === 0 && isExclusive(this.#claim); ; onlyIfFree = false) {
         const reply = await connection.call(place.method, this.#entry(place, onlyIfFree), options);
@@ -184,6 +197,16 @@ export class Contender {
       compare: (onlyIfFree ? this.#queues : own).map((range) => createdAt(range, 0)),
       success: [...keys.map((key) => ({ put: { key, value, lease: lease.id } })), ...reads],
       failure: [...own.map((range) => ({ range })), ...(onlyIfFree ? reads : [])],
+    };
+  }
+
+  /** The entry to an empty queue, which needs no read. A claim with a rider has one name. */
+  #ride({ keys, value, lease }: Place, { compare, operation }: Addition): TxnRequest {
+    const key = keys[0]!;
+    return {
+      compare: [createdAt(this.#queues[0]!, 0), compare],
+      success: [{ put: { key, value, lease: lease.id } }, operation],
+      failure: [{ range: { key } }],
     };
   }
 

@@ -1,6 +1,7 @@
 import { clock } from '../async/clock.ts';
 import { type Signal, Trigger } from '../async/trigger.ts';
 import {
+  createdAt,
   type KeyValue,
   type Method,
   type Operation,
@@ -10,7 +11,7 @@ import {
   type TxnResponse,
 } from '../etcd.ts';
 import { KeyCache } from '../streams/key-cache.ts';
-import type { Claim } from './claim.ts';
+import type { Addition, Claim } from './claim.ts';
 import type { Context } from './context.ts';
 import type { Lease } from './lease.ts';
 import type { LeasePool, Slot } from './lease-pool.ts';
@@ -26,6 +27,11 @@ export interface QueueContext extends Context {
   readonly leases: LeasePool;
   /** This client's places whose keys exist, by token. */
   readonly places: Map<number, Place>;
+}
+
+/** The deletion of a holder's only key, for a transaction of the holder's own. */
+export interface Release extends Addition {
+  onDone(): void;
 }
 
 const ignore = (): void => undefined;
@@ -61,6 +67,7 @@ export class Place {
   #watchTimer: NodeJS.Timeout | undefined;
   #hasUnansweredJoin = false;
   #leaving: Promise<void> | undefined;
+  #lastRequest: ((release: Release) => Promise<unknown>) | undefined;
 
   constructor(context: QueueContext, claim: Claim) {
     this.#context = context;
@@ -136,7 +143,8 @@ export class Place {
 
   /** Leaves the keys where they are, and keeps nothing running for them. */
   neglect(): void {
-    this.#stop();
+    this.#stopWatching();
+    this.stopRenewing();
     this.#wakeFollowers();
   }
 
@@ -149,11 +157,33 @@ export class Place {
     return this.#leaving;
   }
 
+  /** `leave` will first call `send`, and needs no request of its own if that makes the release. */
+  leaveWith(send: (release: Release) => Promise<unknown>): void {
+    this.#lastRequest = send;
+  }
+
+  /** Returns whether the key is deleted. Until the answer, the lease is renewed as for a hold. */
+  async #sendLast(send: (release: Release) => Promise<unknown>): Promise<boolean> {
+    const [{ closers }, key] = [this.#context, this.keys[0]!];
+    const closer = (): Promise<void> => this.leave();
+    let isDeleted = false;
+    const onDone = (): void => {
+      isDeleted = true;
+    };
+    closers.add(closer);
+    const release = { compare: createdAt({ key }, this.token), operation: { delete: { key } } };
+    await send({ ...release, onDone }).catch(ignore);
+    closers.delete(closer);
+    return isDeleted;
+  }
+
   async #leave(): Promise<void> {
     const { connection, closers } = this.#context;
     const { lease, keys } = this;
-    this.#stop();
-    this.mayRemain = !lease.isGone && (this.token !== 0 || this.#hasUnansweredJoin);
+    this.#stopWatching();
+    const isDeleted = this.#lastRequest !== undefined && (await this.#sendLast(this.#lastRequest));
+    this.stopRenewing();
+    this.mayRemain = !isDeleted && !lease.isGone && (this.token !== 0 || this.#hasUnansweredJoin);
     if (this.mayRemain) {
       const heir = this.isFirst ? this.heir : undefined;
       const success: Operation[] = keys.map((key) => ({ delete: { key, prevKv: true } }));
@@ -203,10 +233,9 @@ export class Place {
     this.onChange();
   }
 
-  #stop(): void {
+  #stopWatching(): void {
     this.#stopped.abort();
     this.onChange = ignore;
-    this.stopRenewing();
     clock.clearTimeout(this.#watchTimer);
     for (const cache of this.#caches ?? []) cache.close();
   }

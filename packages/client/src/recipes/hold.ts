@@ -6,7 +6,7 @@ import { LockLostError, type LossReason } from '../errors.ts';
 import { createdAt, type Operation, TXN } from '../etcd.ts';
 import type { Context, Standing } from '../queue/context.ts';
 import { Scope } from '../queue/deadlocks.ts';
-import type { Place } from '../queue/place.ts';
+import type { Place, Release } from '../queue/place.ts';
 import type { Reporter } from '../telemetry/report.ts';
 import { type HoldEvent, type Kind, STATES, type State, stateAfter } from './hold-states.ts';
 import { type Cause, Notice } from './notice.ts';
@@ -102,6 +102,22 @@ export class KeyHold implements Hold {
     this.context.unreleased.delete(this);
     this.on('release', 'released');
     return this.place.leave();
+  }
+
+  /**
+   * Releases the hold, in the transaction that `send` makes. If the hold has ended before, `send`
+   * gets no release to add.
+   */
+  releaseWith<T>(send: (release?: Release) => Promise<T>): Promise<T> {
+    this.#check();
+    if (STATES[this.#state].lock !== 'renewed') return send();
+    const { promise, resolve } = Promise.withResolvers<T>();
+    this.place.leaveWith((release) => {
+      resolve(send(release));
+      return promise;
+    });
+    void this.release();
+    return promise;
   }
 
   async [Symbol.asyncDispose](): Promise<void> {

@@ -13,7 +13,7 @@ import {
   UnreachableError,
 } from '../errors.ts';
 import { CHECK_OFFER, NO_SPACE } from '../etcd.ts';
-import { type Claim, lockClaim } from '../queue/claim.ts';
+import { type Claim, lockClaim, type Rider } from '../queue/claim.ts';
 import type { Context } from '../queue/context.ts';
 import type { KeyHold } from '../recipes/hold.ts';
 import { messageOf, onLoss, stepDownOn } from './attempt.ts';
@@ -98,8 +98,8 @@ export class Worker {
     }
   }
 
-  lock(name: string, signal: Signal): Promise<KeyHold> {
-    const claim = { ...this.claim, names: Object.freeze([name]) };
+  lock(name: string, signal: Signal, rider?: Rider): Promise<KeyHold> {
+    const claim = { ...this.claim, names: Object.freeze([name]), rider };
     return this.persist(signal, () => this.client.hold(claim, signal, false));
   }
 
