@@ -20,6 +20,7 @@ const { values } = parseArgs({
     'warm-up': { type: 'string', default: '10' },
     'due-in': { type: 'string', default: '120' },
     seconds: { type: 'string', default: '15' },
+    'node-args': { type: 'string', default: '' },
   },
 });
 const [jobs, warmUp, seconds] = [values.jobs, values['warm-up'], values.seconds].map(Number) as [
@@ -43,7 +44,7 @@ interface Stage {
 
 /** Each row has a new cluster of three, and its instances are at different members. */
 async function withStage<T>(measure: (stage: Stage) => Promise<T>): Promise<T> {
-  const servers = await startLockstep();
+  const servers = await startLockstep({ nodeArgs: values['node-args'].split(' ').filter(Boolean) });
   const endpoints = (await servers.ports('etcd')).map((port) => `127.0.0.1:${port}`);
   const clients = await Promise.all(endpoints.map((one) => connect({ endpoints: one })));
   async function offer(count: number, every: number, work: JobWork): Promise<void> {
@@ -71,16 +72,32 @@ async function lone({ offer }: Stage): Promise<void> {
   console.log(`a lone job starts after ${median} ms (first ${first}, longest ${lateMs.at(-1)})`);
 }
 
-async function burst({ offer, clients, cpuMs }: Stage): Promise<void> {
+/** Call the result with the number of runs since. Unlike a rate, this holds on a busy machine. */
+async function meter({ clients, cpuMs }: Stage): Promise<(runs: number) => Promise<string>> {
+  const revision = (): Promise<number> => clients[INSTANCES]!.put('meter', '');
+  const [first, cpuBefore, own] = [await revision(), cpuMs(), process.cpuUsage()];
+  return async (runs) => {
+    const [membersMs, { user, system }] = [cpuMs() - cpuBefore, process.cpuUsage(own)];
+    const each = (total: number, digits = 0): string => (total / runs).toFixed(digits);
+    return (
+      `each takes ${each((await revision()) - first, 1)} transactions, ` +
+      `${each(membersMs * 1000)} µs at the members, and ${each(user + system)} µs at the instances`
+    );
+  };
+}
+
+async function burst(stage: Stage): Promise<void> {
+  const { offer, clients, cpuMs } = stage;
   // Of the intervals of about a year, one has a multiple within a few ms of any time.
   const wish = Date.now() + Number(values['due-in']) * 1000;
   const count = Math.ceil(wish / YEAR_MS);
   const every = Math.floor(wish / count);
   const waitMs = (): number => every * count - Date.now();
   const lateMs: number[] = [];
-  const since = Date.now();
+  const [since, offerCost] = [Date.now(), await meter(stage)];
   await offer(jobs, every, (_, run) => lateMs.push(Date.now() - +run.due));
   console.log(`${INSTANCES} instances offer ${jobs} jobs each in ${Date.now() - since} ms`);
+  console.log(`of the offers, ${await offerCost(INSTANCES * jobs)}`);
   if (waitMs() < IDLE_MS) throw new Error('the offers took too long; raise --due-in');
   const holder = await clients[INSTANCES]!.lock('bystander', { ttl: 3000 });
   await sleep(Math.max(0, waitMs() - IDLE_MS - 1000));
@@ -90,26 +107,25 @@ async function burst({ offer, clients, cpuMs }: Stage): Promise<void> {
     `${jobs} jobs wait for ${IDLE_MS / 1000} s: ${sent.renewals - before.renewals} renewals, ` +
       `${sent.others - before.others} other messages, ${cpuMs() - cpuBefore} ms at the members`,
   );
+  const cost = await meter(stage);
   await until(() => lateMs.length >= jobs);
   const held = holder.signal.aborted ? 'LOST its lock' : 'kept its lock';
   console.log(`all have started after ${lateMs.at(-1)} ms; a holder with a TTL of 3 s ${held}`);
-  console.log(`half had started after ${lateMs[jobs >> 1]} ms`);
+  console.log(
+    `half had started after ${lateMs[jobs >> 1]} ms; until the last, ${await cost(jobs)}`,
+  );
   await holder.release();
 }
 
-async function rate({ offer, cpuMs }: Stage): Promise<number> {
+async function rate(stage: Stage): Promise<number> {
   let runs = 0;
-  await offer(jobs, 1000, () => runs++);
+  await stage.offer(jobs, 1000, () => runs++);
   await sleep(warmUp * 1000);
-  const [before, cpuBefore, own] = [runs, cpuMs(), process.cpuUsage()];
+  const cost = await meter(stage);
+  runs = 0;
   await sleep(seconds * 1000);
-  const { user, system } = process.cpuUsage(own);
-  const each = (microseconds: number): string => (microseconds / (runs - before)).toFixed(0);
-  const perSecond = Math.round((runs - before) / seconds);
-  console.log(
-    `${perSecond} runs a second; each takes ${each((cpuMs() - cpuBefore) * 1000)} µs at the ` +
-      `members, and ${each(user + system)} µs at the instances`,
-  );
+  const perSecond = Math.round(runs / seconds);
+  console.log(`${perSecond} runs a second; ${await cost(runs)}`);
   return perSecond;
 }
 
