@@ -155,7 +155,9 @@ export class LockQueues<C extends Contender> {
     const at = this.#indexOf(queue, key, token);
     if (at < 0) return false;
     const contender = queue.contenders[at]!;
-    if (at === 0) queue.contenders.shift();
+    // Unlike `shift`, `pop` leaves the storage for the lock's next contender.
+    if (at === queue.contenders.length - 1) queue.contenders.pop();
+    else if (at === 0) queue.contenders.shift();
     else queue.contenders.splice(at, 1);
     this.#recent[token & (RECENT_MAX - 1)] = undefined;
     this.#contenders--;
