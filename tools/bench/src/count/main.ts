@@ -63,8 +63,8 @@ const USAGE = `Usage: npm run bench -- count [options]
   --ratio-max N       of the instructions, and of the allocated bytes (1.03)
   --scale N           multiplies the number of cycles (1)
   --short             a fifth of the cycles, except in the rows with 100 clients
-  --node "WORDS"      run the members with this command, such as node or a profiler, instead of Valgrind;
-                      both builds then run at once, and their processor time is compared
+  --node "WORDS"      run the members with this command, such as node or a profiler, instead
+                      of Valgrind; both builds then run at once, and processor time is compared
 `;
 
 const cell = (value: number | undefined): string =>
@@ -141,7 +141,8 @@ async function main(): Promise<void> {
   }
   printRuntime();
   console.log(
-    '| Row | Instructions | Compiler | CPU µs | Allocated bytes | Cycles per virtual second | Log entries |',
+    '| Row | Instructions | Compiler | CPU µs | Allocated bytes | Cycles per virtual second ' +
+      '| Log entries |',
   );
   console.log('| --- | ---: | ---: | ---: | ---: | ---: | ---: |');
   const misses: string[] = [];
