@@ -2,7 +2,7 @@ import { Metadata } from '@grpc/grpc-js';
 import { submitted } from '@lockstep/replica';
 import { encodeRaiseFeatureLevel, FEATURE_LEVEL } from '@lockstep/state-machine';
 import { addTenant } from '@lockstep/tenants/testing';
-import { afterAll, beforeAll, expect, it } from 'vitest';
+import { afterAll, beforeAll, expect, it, vi } from 'vitest';
 import { WorkRunner } from '../src/index.ts';
 import { KV, LEASE } from '../src/wire/api.ts';
 import { CHECK_OFFER } from '../src/wire/check-offer.ts';
@@ -65,6 +65,30 @@ it('refuses every offer below its feature level', async () => {
   const old = await EtcdFixture.open();
   expect(await check(old, 'report.job/', { every: 1000 })).toMatch(/^12 .* feature level 12$/);
   await old.close();
+});
+
+it('gives no order from a record that has changed meanwhile, and looks again', async () => {
+  const { ID: lease } = await server.call(LEASE.grant, { TTL: 600 }, pay);
+  const [every, key] = [86_400_000, b('pay/stale.job/record')];
+  const record = (after: number) =>
+    b(JSON.stringify({ schedule: `every ${every} ms`, after, next: after + every }));
+  await server.call(KV.put, { key, value: record(0) }, pay);
+  const submit = server.replica.submit.bind(server.replica);
+  const held: (() => unknown)[] = [];
+  const spy = vi.spyOn(server.replica, 'submit').mockImplementation((...words) => {
+    if (!Buffer.from(words[0]).includes('/run/to-a')) return submit(...words);
+    held.push(() => submit(...words));
+    return undefined as never;
+  });
+  const value = b(JSON.stringify({ every, missed: 'all' }));
+  await server.call(KV.put, { key: b('pay/stale.job/instances/a'), value, lease }, pay);
+  await expect.poll(() => held).toHaveLength(1);
+  spy.mockRestore();
+  await server.call(KV.put, { key, value: record(5 * every) }, pay);
+  held[0]!();
+  const order = async () => (await server.call(KV.range, { key: b('pay/stale.job/run/to-a') })).kvs;
+  await expect.poll(order).toHaveLength(1);
+  expect(JSON.parse(`${(await order())[0]!.value}`).due).toBe(6 * every);
 });
 
 it("writes no more plans than a tenant's quota holds", async () => {
