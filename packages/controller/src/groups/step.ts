@@ -92,7 +92,8 @@ export function stepGroup(
   const plan = storedPlan && planOf(storedPlan.value);
   const foreign = storedPlan && !plan ? planKey : storedStandings && !wasManaged && standingsKey;
   if (foreign) {
-    const why = `${quotedKey(foreign)} was not written for a group. Delete it, or rename the group.`;
+    const key = quotedKey(foreign);
+    const why = `${key} was not written for a group. Delete it, or rename the group.`;
     for (const offer of offers) refuse(offer, why);
     return done();
   }
