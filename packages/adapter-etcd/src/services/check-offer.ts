@@ -35,8 +35,8 @@ function refusalOf(server: EtcdServer, { success }: TxnRequest, call: Call): Rpc
     const error = access.write(range) ?? access.read(range);
     if (error === undefined) continue;
     if (error !== 'PERMISSION_DENIED') return rpcError(error);
-    const why =
-      `the ${kind} ${quotedKey(name)} needs the right ` + `to read and write ${quotedKey(prefix)}`;
+    const subject = `the ${kind} ${quotedKey(name)}`;
+    const why = `${subject} needs the right to read and write ${quotedKey(prefix)}`;
     return refusal(StatusCode.PermissionDenied, why);
   }
   const mistake = mistakeIn(kind, put.value);
