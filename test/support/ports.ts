@@ -23,16 +23,25 @@ process.once('exit', () => {
   for (const port of claimed) rmSync(claim(port), { force: true });
 });
 
-/** Ports of 127.0.0.1 on which nothing listens, and which no other test process is given. */
-export async function freePorts(count: number): Promise<number[]> {
+/** Does not wait, so that two callers in one process do not take turns at neighbouring ports. */
+function claimPorts(count: number): number[] {
   const ports: number[] = [];
   const span = LAST - FIRST + 1;
   const start = (process.pid * 61) % span;
   for (let i = 0; i < span && ports.length < count; i++) {
     const port = FIRST + ((start + i) % span);
-    if (take(port) && (await isFree(port))) ports.push(port);
+    if (take(port)) ports.push(port);
   }
   if (ports.length < count) throw new Error(`no ${count} ports free in ${FIRST} to ${LAST}`);
+  return ports;
+}
+
+/** Ports of 127.0.0.1 on which nothing listens, and which no other test process is given. */
+export async function freePorts(count: number): Promise<number[]> {
+  const ports: number[] = [];
+  while (ports.length < count) {
+    for (const port of claimPorts(count - ports.length)) if (await isFree(port)) ports.push(port);
+  }
   return ports;
 }
 
