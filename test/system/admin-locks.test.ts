@@ -140,9 +140,11 @@ describe('locks at the admin port', () => {
     expect(history[1].waitedMs).toBeGreaterThan(0);
     expect(history[2].by).toContain('127.0.0.1');
     await live.until(() => live.events.length === 5);
-    expect(live.events).toEqual(
-      history.toReversed().map(({ identifier, client, ...event }) => event),
-    );
+    const own = (await get('lock', { protocol, name })).history;
+    expect(live.events).toEqual(own.toReversed().map(({ identifier, client, ...event }) => event));
+    // Each member adds the stalls that it has seen to the durations.
+    const facts = ({ identifier, client, heldMs, waitedMs, ...event }) => event;
+    expect(history.map(facts)).toEqual(own.map(facts));
     expect(live.table.size).toBe(0);
     const counted = {
       locks_held: 0,

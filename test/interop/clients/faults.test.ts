@@ -23,12 +23,6 @@ describe('all clients', () => {
   beforeAll(async () => {
     faulty = await FaultyCluster.start();
     programs = LANGUAGES.map(({ command }) => new Program(command));
-    // On a busy machine, a program's start can take longer than the default timeout.
-    for (const program of programs) {
-      const endpoints = startingAt(faulty.cluster.members[0]!);
-      await (await program.connect(randomUUID(), { endpoints })).lock().holds();
-      await program.cleanUp();
-    }
   });
   afterEach(async () => {
     await faulty.heal();
@@ -63,6 +57,13 @@ describe('all clients', () => {
     await call.endsWith('ok');
     return waitedMs;
   }
+
+  // On a busy machine, a program's start can take longer than the default timeout.
+  it('start, and take a lock', async () => {
+    const endpoints = startingAt(faulty.cluster.members[0]!);
+    for (const program of programs)
+      await (await program.connect(randomUUID(), { endpoints })).lock().holds();
+  });
 
   it.for([
     ['freeze', 'follower'],

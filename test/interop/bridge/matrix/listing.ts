@@ -63,7 +63,9 @@ export async function checkListing(
     await until(() => tap.requestsSince(given, askedMs) >= 2, PATIENCE_MS);
   await server.putNear(row.protocol, name, !NO_SIBLINGS.test(recipe));
 
-  const full = await detail();
+  // A waiter that polls is not listed while a busy machine delays its next attempt.
+  let full = await detail();
+  if (isSeen) await until(async () => waitersIn((full = await detail())) > 0, PATIENCE_MS);
   expect([full.holders.length, next]).toEqual([capacity, undefined]);
   if (isSeen || isReader) expect(waitersIn(full)).toBe(isReader ? 0 : 1);
   for (const [at, { token }] of holds.entries())
