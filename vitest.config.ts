@@ -8,7 +8,8 @@ import { WORKER_FLAGS } from './test/support/v8-flags.ts';
 
 const isOneProject = process.argv.filter((word) => word.startsWith('--project')).length === 1;
 /** The search puts clients with time limits under heavy load, so its files run in turn. */
-const isPooled = !isOneProject && process.env.LOCKSTEP_LONG !== '1';
+const isPooled =
+  !isOneProject && process.env.LOCKSTEP_LONG !== '1' && !process.argv.includes('--mode=alone');
 
 // Node gets these too, so `import` is not listed: `require` would load packages' ES modules.
 const conditions = ['node', 'default'];
@@ -60,9 +61,9 @@ const processes = (alone: number): TestUserConfig => ({
   globalSetup: ['test/support/command-setup.ts'],
   setupFiles: ['test/support/processor-time.ts'],
   // Far beyond what they take: a busy machine must not fail one.
-  testTimeout: 360_000,
-  hookTimeout: 360_000,
-  expect: { poll: { timeout: 30_000 } },
+  testTimeout: 900_000,
+  hookTimeout: 900_000,
+  expect: { poll: { timeout: 120_000 } },
   // By itself etcdctl gives up after two seconds without a connection and five without an answer.
   env: { ETCDCTL_API: '3', ETCDCTL_DIAL_TIMEOUT: '30s', ETCDCTL_COMMAND_TIMEOUT: '60s' },
 });

@@ -2,13 +2,19 @@
 import { writeFileSync } from 'node:fs';
 
 /**
- * A Vitest reporter that ends the output with a line for each failure. It
+ * A Vitest reporter that gives reasons early, and ends the output with a line for each failure. It
  * writes their files to `path`, except after an unhandled error or an interruption, which belong to
  * no one file.
  * @param {string | undefined} path
  * @returns {import('vitest/node').Reporter}
  */
 export const failureReporter = (path) => ({
+  // Vitest prints the reasons only at the end, which can be an hour later.
+  onTestModuleEnd(module) {
+    const parts = [module, ...module.children.allSuites()].flatMap((each) => each.errors());
+    const tests = [...module.children.allTests('failed')].flatMap((test) => test.result().errors);
+    for (const error of [...parts, ...tests]) console.log(`     → ${error?.message.slice(0, 600)}`);
+  },
   onTestRunEnd(modules, errors, reason) {
     const failed = modules.filter((module) => !['passed', 'skipped'].includes(module.state()));
     for (const module of failed) {

@@ -1,4 +1,4 @@
-// @module-tag release
+// @module-tag alone
 
 import { testPlan } from './as-test.ts';
 

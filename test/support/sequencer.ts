@@ -12,6 +12,9 @@ export class SpreadingSequencer extends BaseSequencer {
     const position = (file: TestSpecification): number => {
       if (longest.some((one) => file.moduleId.endsWith(`/${one.file}`))) return -1;
       const siblings = sorted.filter(({ project }) => project === file.project);
+      // The smallest files of `load` run the heaviest plans. By size, they would all run together.
+      if (file.project.name === 'load')
+        siblings.sort((a, b) => a.moduleId.localeCompare(b.moduleId));
       const share = siblings.indexOf(file) / siblings.length;
       // The few files of the simulation take longest, and start first.
       if (file.project.name === 'simulation') return share - 1;

@@ -13,6 +13,7 @@ const TIERS = {
   quick: 'Runs in `npm test`. It needs only Node.js, and skips nothing.',
   change: 'Runs in `.ci/run`.',
   release: 'Runs in `.ci/all`, because it costs much and rarely breaks.',
+  alone: 'Runs in `.ci/all` by itself, because a busy machine would spoil its verdict.',
   search: 'Runs in `.ci/long`, which sets LOCKSTEP_LONG=1.',
 };
 

@@ -42,16 +42,19 @@ beforeEach(() => {
 });
 
 describe('.ci/all', () => {
-  const ran = ['install all', 'run', 'release', 'manual /old'];
+  const ran = ['install all', 'run', 'release', 'alone', 'manual /old'];
 
   it("runs each step once, without the caller's long cases", () => {
     expect(start(['.ci/all'], { LOCKSTEP_LONG: '1' })).toMatchObject({ ran, status: 0 });
   });
 
-  it.each(['run', 'release', 'manual'])('goes on after %s has failed, and fails', (FAILING) => {
-    const stdout = expect.not.stringContaining('have passed');
-    expect(start(['.ci/all'], { FAILING })).toMatchObject({ ran, stdout, status: 1 });
-  });
+  it.each(['run', 'release', 'alone', 'manual'])(
+    'goes on after %s has failed, and fails',
+    (FAILING) => {
+      const stdout = expect.not.stringContaining('have passed');
+      expect(start(['.ci/all'], { FAILING })).toMatchObject({ ran, stdout, status: 1 });
+    },
+  );
 
   it('runs no test without its programs', () => {
     const result = start(['.ci/all'], { FAILING: 'install' });

@@ -1,4 +1,4 @@
-// @module-tag release
+// @module-tag alone
 
 // A crontab of 100 lines on three machines, through kills.
 import { readFileSync, writeFileSync } from 'node:fs';

@@ -1,4 +1,5 @@
 // @module-tag release
+// @module-tag first
 
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
