@@ -64,8 +64,11 @@ export async function checkListing(
   await server.putNear(row.protocol, name, !NO_SIBLINGS.test(recipe));
 
   // A waiter that polls is not listed while a busy machine delays its next attempt.
-  let full = await detail();
-  if (isSeen) await until(async () => waitersIn((full = await detail())) > 0, PATIENCE_MS);
+  let full!: LockDetail;
+  await until(async () => {
+    full = await detail();
+    return !isSeen || waitersIn(full) > 0;
+  }, PATIENCE_MS);
   expect([full.holders.length, next]).toEqual([capacity, undefined]);
   if (isSeen || isReader) expect(waitersIn(full)).toBe(isReader ? 0 : 1);
   for (const [at, { token }] of holds.entries())
