@@ -15,7 +15,7 @@ export function testPlan(name: string): void {
     const missing = missingFor(plan);
     skip(missing !== undefined, missing);
     const isInstalled = existsSync(IN_GO_LONG.file) || process.env.CI !== undefined;
-    skip(plan.workers !== undefined && !isInstalled, 'run .ci/install-clients long');
+    skip(plan.workers !== undefined && !isInstalled, 'run .ci/install-clients all');
     const directory = mkdtempSync(join(tmpdir(), `lockstep-${name}-`));
     expect(await Supervisor.run(name, plan, SEED, directory), `see ${directory}`).toEqual([]);
     rmSync(directory, { recursive: true });
