@@ -44,6 +44,8 @@ export async function takeShift(operator: Operator): Promise<void> {
   await act('Run again…', 'the disk is mended');
   await expectText(attempt, 'succeeded');
   expect(runs[1]!.due).toBe(runs[0]!.due);
+  // The page moves up when the alarm goes, and a click at that moment misses.
+  await page.getByRole('link', { name: 'See the jobs' }).waitFor({ state: 'detached' });
   await page.getByRole('button', { name: /^all/ }).click();
 
   await act('Pause…', 'moving the <i>database</i>');
