@@ -61,8 +61,6 @@ const NOBODY: readonly never[] = [];
 const EMPTY_MS_MAX = 1000;
 const EMPTY_BYTES_MAX = 256 * 1024;
 const QUEUE_BYTES = 200;
-/** A power of two. */
-const RECENT_MAX = 1024;
 
 /**
  * An index of locks whose clients queue by creating one leased record each, as the recipes of etcd
@@ -73,8 +71,6 @@ export class LockQueues<C extends Contender> {
   readonly #observer: LockObserver;
   readonly #rules: QueueRules<C>;
   readonly #queues = new KeyTable<Queue<C>>();
-  /** The queues of recent contenders, by the low bits of their tokens. See `leaveIfRecent`. */
-  readonly #recent = new Array<Queue<C> | undefined>(RECENT_MAX).fill(undefined);
   readonly #changed: Queue<C>[] = [];
   /** The contenders that have joined since the last `settle`, and the queue of each. */
   readonly #joined: C[] = [];
@@ -132,25 +128,13 @@ export class LockQueues<C extends Contender> {
       this.#joined.push(contender);
       this.#joinedQueues.push(queue);
     }
-    this.#recent[contender.token & (RECENT_MAX - 1)] = queue;
     this.#contenders++;
     this.#markChanged(queue);
   }
 
   /** False when the lock has no such contender. */
   leave(name: ByteString, key: ByteString, token: Token, ending: LockEnding): boolean {
-    return this.#leave(this.#queues.get(name), key, token, ending);
-  }
-
-  /**
-   * Most contenders leave soon after they have joined. This finds such a one by its token, which
-   * saves cutting the lock's name from its key and hashing that. If it returns false, call `leave`.
-   */
-  leaveIfRecent(key: ByteString, token: Token, ending: LockEnding): boolean {
-    return this.#leave(this.#recent[token & (RECENT_MAX - 1)], key, token, ending);
-  }
-
-  #leave(queue: Queue<C> | undefined, key: ByteString, token: Token, ending: LockEnding): boolean {
+    const queue = this.#queues.get(name);
     if (queue === undefined) return false;
     const at = this.#indexOf(queue, key, token);
     if (at < 0) return false;
@@ -159,12 +143,11 @@ export class LockQueues<C extends Contender> {
     if (at === queue.contenders.length - 1) queue.contenders.pop();
     else if (at === 0) queue.contenders.shift();
     else queue.contenders.splice(at, 1);
-    this.#recent[token & (RECENT_MAX - 1)] = undefined;
     this.#contenders--;
     if (queue.contenders.length === 0) this.#noteEmpty(queue, key);
     this.#markChanged(queue);
     if (!this.#isLoaded) return true;
-    if (!contender.holds && !contender.hasHeld) this.#observer.changed(queue.key);
+    if (!contender.holds && !contender.hasHeld) this.#observer.changed(name);
     else {
       const heldMs = since(contender.grantedAt, this.#state.time);
       this.#observer.ended(queue.key, contender.owner, token, heldMs, ending);

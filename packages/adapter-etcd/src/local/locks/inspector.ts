@@ -148,7 +148,6 @@ function inspectEtcdLocks(state: StateView, observer: LockObserver): LockInspect
 
   /** Goes by the key alone, because a contender may have changed its value. */
   function leave(key: ByteString, { token }: EtcdRecord, ending: LockEnding): void {
-    if (queues.leaveIfRecent(key, token, ending)) return;
     const parent = key.slice(0, key.lastIndexOf('/'));
     if (queues.leave(parent, key, token, ending) || queues.leave(key, key, token, ending)) return;
     queues.leave(parent.slice(0, parent.lastIndexOf('/')), key, token, ending);

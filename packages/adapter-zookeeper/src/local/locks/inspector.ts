@@ -203,7 +203,6 @@ function inspectZookeeperLocks(state: StateView, observer: LockObserver): LockIn
   /** A node is queued under its parent, or under the semaphore that the parent belongs to. */
   function leave(key: ByteString, record: LiveRecord, ending: LockEnding): void {
     const { czxid } = record.value as NodeValue;
-    if (queues.leaveIfRecent(key, czxid, ending)) return;
     const parent = parentPath(key.slice(1));
     if (queues.leave(parent, key, czxid, ending)) return;
     queues.leave(semaphoreBehind(parent) ?? parentPath(parent), key, czxid, ending);
