@@ -25,6 +25,7 @@ export {
   kindOf,
   nameOf,
   PART,
+  partitionOfKey,
   partitionsPrefix,
 } from './formats/keys.ts';
 export {
@@ -37,8 +38,9 @@ export {
   offersIn,
   scheduleOfOffer,
 } from './formats/offers.ts';
-export { PROVEN, type Standing, standingsOf } from './formats/standings.ts';
+export { PROVEN, type Seat, type Standing, standingsOf } from './formats/standings.ts';
 export { hopelessAt } from './groups/trust.ts';
+export { isHealthy, workersAmong } from './groups/workers.ts';
 export { gapAfterRestore } from './jobs/calendar.ts';
 export type { Change, Keys, Now, Stored } from './store.ts';
 export { AgreedClock } from './time/agreed-clock.ts';

@@ -174,12 +174,41 @@ describe('healthy instances', () => {
     expect(sizes(all)).toEqual([4, 4]);
   });
 
+  it.each([false, true])('get their own partitions back after a drain; restart: %s', (restarts) => {
+    const all = settled(3, 9, (at) => ({ instance: `web-${at}` }));
+    const shares = () => all.map((one) => one.served().sort());
+    const before = shares();
+    world.put(drainKey('', 'web-0'), '');
+    pass(SECOND);
+    expect(servedBy(all.slice(1))).toBe(9);
+    if (restarts) {
+      all[0]!.leave();
+      all[0] = join(9, { instance: 'web-0' });
+    }
+    pass(MINUTE);
+    world.delete(drainKey('', 'web-0'));
+    pass(SECOND);
+    expect(shares()).toEqual(before);
+  });
+
+  it('no longer wait for a named instance that has left, once its name is drained', () => {
+    const all = settled(2, 4, (at) => ({ instance: `web-${at}` }));
+    all[1]!.leave();
+    pass(SECOND);
+    expect(servedBy(all)).toBe(2);
+    world.put(drainKey('', 'web-1'), '');
+    pass(SECOND);
+    expect(servedBy(all)).toBe(4);
+  });
+
   it('refuse another number, and take it once the old locks are gone', () => {
     const [old] = settled(1, 2) as [Instance];
     const other = join(3);
     pass(SECOND);
     expect(other.order().refused).toMatch(/live instances with 2 partitions, not 3/);
     other.leave();
+    // Keys without a lease are the user's data, and stay.
+    for (const at of [0, 1, 2]) world.put(`orders.partition/0.offset-${at}`, '7');
     world.put('orders.partition/1/1f', '', world.grant());
     old.leave();
     const next = join(3);
@@ -220,6 +249,15 @@ describe('one bad instance', () => {
     expect(sizes(all)).toEqual([8, 8, 8]);
   });
 
+  it('takes nothing back from a healthy instance that has its name', () => {
+    const [old] = settled(1, 4, () => ({ instance: 'web' })) as [Instance];
+    old.fails = () => true;
+    const next = join(4, { instance: 'web' });
+    pass(10 * SECOND);
+    grants = 0;
+    expect([leastServed([next], 30 * MINUTE), grants]).toEqual([4, 0]);
+  });
+
   it('loses a large share whose work fails', () => {
     const all = settled(2, 2400);
     all[0]!.fails = () => true;
@@ -248,6 +286,21 @@ describe('work that fails everywhere', () => {
     pass(3 * MINUTE);
     grants = 0;
     expect([leastServed(all, 30 * MINUTE), grants]).toEqual([partitions - 1, 0]);
+  });
+
+  it.each([
+    ['is drained', { owner: 'drained' }],
+    ["has another's name", { instance: 'web-0' }],
+  ])('makes nobody sick while it cannot be tried at an instance that %s', (_, terms) => {
+    world.put(drainKey('', 'drained'), '');
+    const all = settled(2, 2, (at) => ({ instance: `web-${at}` }));
+    join(2, terms);
+    for (const one of all) one.fails = (partition) => partition === 0;
+    pass(5 * MINUTE);
+    const { instances } = world.json('orders.group/standings');
+    expect(instances.filter((one: object) => 'sickUntil' in one)).toEqual([]);
+    grants = 0;
+    expect([leastServed(all, 30 * MINUTE), grants]).toEqual([1, 0]);
   });
 
   it.each([2, 3, 5])('moves again once it has worked for long, with %i instances', (count) => {

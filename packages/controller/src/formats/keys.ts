@@ -45,7 +45,16 @@ export const isOfferKey = (key: ByteString): boolean => key.includes('.') && OFF
 export const idAfter = (prefix: ByteString, key: ByteString): string =>
   key.slice(prefix.length).split('/', 1)[0]!;
 
-export const partitionsPrefix = (name: ByteString): ByteString => `${name}.partition/`;
+const PARTITIONS = '.partition/';
+
+export const partitionsPrefix = (name: ByteString): ByteString => name + PARTITIONS;
+
+/** The group and the partition, if the key is in the queue of a partition's lock. */
+export function partitionOfKey(key: ByteString): readonly [Folder, number] | undefined {
+  const at = key.lastIndexOf(PARTITIONS);
+  const match = at > 0 && /^(0|[1-9]\d*)\/[^/]+$/.exec(key.slice(at + PARTITIONS.length));
+  return match ? [folderOf('group', key.slice(0, at)), Number(match[1])] : undefined;
+}
 
 const DRAINED = '~drained/';
 

@@ -19,6 +19,8 @@ export interface Standing {
   isSilent: true | undefined;
   /** All its work has failed. It gets a new trial at this time. */
   sickUntil: number | undefined;
+  /** Why it is sick. Its report no longer has the error once the partitions have moved. */
+  error: string | undefined;
   /** When it got partitions although it was sick, because all instances were. */
   givenAt: number | undefined;
   /** How often it has been sick since it was last proven. */
@@ -31,12 +33,12 @@ export interface Standing {
   ttl: number;
 }
 
-/** The share of a named instance that has left. */
+/** The share of a named instance that has left, or is drained. */
 export interface Seat {
   readonly partitions: readonly number[];
   readonly leftAt: number;
   /** Until then, no other instance gets them. */
-  readonly reservedUntil: number;
+  reservedUntil: number;
 }
 
 export interface Standings {
@@ -67,6 +69,7 @@ export function standingsOf(stored: Stored | undefined): Standings {
       askedAt: countOf(one.askedAt),
       isSilent: one.isSilent === true || undefined,
       sickUntil: countOf(one.sickUntil),
+      error: textOf(one.error),
       givenAt: countOf(one.givenAt),
       strikes: count(one.strikes),
       barred: numbersIn(one.barred),

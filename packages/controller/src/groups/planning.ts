@@ -2,18 +2,8 @@
 import { probe } from '@lockstep/model';
 import type { Standings } from '../formats/standings.ts';
 import { divide, type Taker } from './shares.ts';
-import { capOf, hopelessAt, type Instance, isHealthy, MEMORY_MS, type Moment } from './trust.ts';
-
-/** Of several instances with one name, only the oldest works. Sick ones work if no other can. */
-function workersAmong(instances: readonly Instance[]): Instance[] {
-  const names = new Set<string>();
-  const isFirst = ({ offer: { instance } }: Instance): boolean =>
-    instance === undefined || (!names.has(instance) && names.add(instance) !== undefined);
-  const present = instances.filter(({ isDrained }) => !isDrained);
-  const answering = present.filter(({ standing }) => !standing.isSilent);
-  const healthy = answering.filter(isHealthy);
-  return ([healthy, answering].find(({ length }) => length > 0) ?? present).filter(isFirst);
-}
+import { capOf, hopelessAt, type Instance, MEMORY_MS, type Moment } from './trust.ts';
+import { isHealthy, workersAmong } from './workers.ts';
 
 function assign(holders: (Instance | undefined)[], share: readonly number[], to: Instance): void {
   for (const partition of share) if (partition < holders.length) holders[partition] = to;

@@ -29,6 +29,7 @@ import {
   distrustAfter,
   type Instance,
   judgeWork,
+  keepSeat,
   limitSeats,
   MEMORY_MS,
   newStanding,
@@ -45,6 +46,15 @@ export interface GroupContext {
   readonly drains: readonly Drain[];
   /** The ids of the instances whose lease has ended, as far as this leader has seen that. */
   readonly expired: ReadonlySet<string> | undefined;
+}
+
+/** Looks past the keys without a lease, which are the user's data. */
+function hasLock(keys: Keys, prefix: ByteString): boolean {
+  for (let limit = 1; ; limit *= 8) {
+    const found = keys.under(prefix, limit);
+    if (found.some(({ lease }) => lease !== 0n)) return true;
+    if (found.length < limit) return false;
+  }
 }
 
 export function stepGroup(
@@ -113,7 +123,7 @@ export function stepGroup(
   if (isRecounted) {
     // Partition 6 of 64 has the data of 70 of 128, so all work on the old ones must have ended.
     const locks = partitionsPrefix(nameOf(folder));
-    if (keys.under(locks, 1).length > 0 && !hasReached(now + RECOUNT_MS)) return done();
+    if (hasLock(keys, locks) && !hasReached(now + RECOUNT_MS)) return done();
     quiet.push(locks);
   }
 
@@ -126,7 +136,6 @@ export function stepGroup(
     standings.instances.delete(id);
     depart(standings, standing, shareOf(id), expired?.has(id) === true, now);
   }
-  limitSeats(standings);
   const distrusted = gone.flatMap(([id, dead]) =>
     expired?.has(id) ? distrustAfter(standings, dead, now) : [],
   );
@@ -137,9 +146,17 @@ export function stepGroup(
     const standing = standings.instances.get(offer.id) ?? newStanding(offer, share.length > 0, now);
     standings.instances.set(offer.id, standing);
     const isDrained = drains.some((drain) => isDrainedBy(drain, folder, offer));
+    if (isDrained) keepSeat(standings, standing, share, 0, now);
     const report = cache.read(keys.get(ofReports + offer.id));
     return { offer, standing, share, isDrained, report };
   });
+  limitSeats(standings);
+  for (const [instance, seat] of standings.seats) {
+    const isAwaited = now < seat.reservedUntil;
+    if (isAwaited && drains.some((drain) => isDrainedBy(drain, folder, { owner: '', instance }))) {
+      seat.reservedUntil = now;
+    }
+  }
 
   if (isManaged) {
     const at = { now, hasReached };

@@ -3,6 +3,7 @@ import { probe } from '@lockstep/model';
 import type { GroupReport } from '../formats/group-plan.ts';
 import { type GroupTerms, type Offer, PARTITIONS_MAX } from '../formats/offers.ts';
 import { PROVEN, type Standing, type Standings } from '../formats/standings.ts';
+import { isHealthy, workersAmong } from './workers.ts';
 
 /** Between two levels. After a sickness it is longer, because work can take long to fail. */
 const LEVEL_MS = 1000;
@@ -45,6 +46,7 @@ export function newStanding(offer: GroupTerms, hasShare: boolean, now: number): 
     askedAt: undefined,
     isSilent: undefined,
     sickUntil: undefined,
+    error: undefined,
     givenAt: undefined,
     strikes: 0,
     barred: [],
@@ -53,9 +55,6 @@ export function newStanding(offer: GroupTerms, hasShare: boolean, now: number): 
     ttl: offer.ttl,
   };
 }
-
-export const isHealthy = ({ standing }: Instance): boolean =>
-  !standing.isSilent && standing.sickUntil === undefined;
 
 function raiseWarmUp(standings: Standings, ms: number, now: number): void {
   if (ms > EARLY_MS) return;
@@ -77,24 +76,31 @@ export function distrustAfter({ instances }: Standings, dead: Standing, now: num
   return later.map(([id]) => id);
 }
 
-/** Notes that an instance has gone, and keeps the share of a named one for its return. */
+/** Keeps the share of a named instance for its return. For `waitMs`, no other instance gets it. */
+export function keepSeat(
+  { seats }: Standings,
+  { name, level, sickUntil }: Standing,
+  partitions: readonly number[],
+  waitMs: number,
+  now: number,
+): void {
+  if (name === undefined || level < PROVEN || sickUntil !== undefined) return;
+  if (partitions.length === 0) return;
+  seats.delete(name);
+  seats.set(name, { partitions, leftAt: now, reservedUntil: now + waitMs });
+}
+
+/** Notes that an instance has gone. */
 export function depart(
   standings: Standings,
-  { name, ttl, level, joinedAt, isSilent, sickUntil }: Standing,
+  standing: Standing,
   partitions: readonly number[],
   hasExpired: boolean,
   now: number,
 ): void {
   // Its age includes the wait for its lease, so the next start has died by that age too.
-  if (hasExpired && !isSilent) raiseWarmUp(standings, now - joinedAt, now);
-  if (name === undefined || level < PROVEN || sickUntil !== undefined) return;
-  if (partitions.length === 0) return;
-  standings.seats.delete(name);
-  standings.seats.set(name, {
-    partitions,
-    leftAt: now,
-    reservedUntil: now + (hasExpired ? 0 : ttl),
-  });
+  if (hasExpired && !standing.isSilent) raiseWarmUp(standings, now - standing.joinedAt, now);
+  keepSeat(standings, standing, partitions, hasExpired ? 0 : standing.ttl, now);
 }
 
 /** Forgets the oldest seats. Names that never return would each leave a whole share behind. */
@@ -175,11 +181,12 @@ function blame({ standing, report, share }: Instance, hopeless: Set<number>, now
   probe('instance is sick');
   standing.sickUntil = now + Math.min(SICK_MS * 2 ** Math.min(standing.strikes, 10), MEMORY_MS);
   standing.strikes += 1;
+  standing.error = report.error;
 }
 
 /** While all instances are sick, each has a share, and only work that succeeds ends a sickness. */
 export function judgeWork(partitions: number, instances: readonly Instance[], at: Moment): void {
-  const hopeless = hopelessAt(instances.filter(isHealthy));
+  const hopeless = hopelessAt(workersAmong(instances).filter(isHealthy));
   const failing = new Uint8Array(partitions);
   const isFailing = (partition: number): boolean => failing[partition] === 1;
   for (const instance of instances) {
@@ -206,7 +213,7 @@ export function judgeWork(partitions: number, instances: readonly Instance[], at
     if (!isOver) continue;
     standing.barred = standing.barred.filter(isFailing);
     [standing.sickUntil, standing.askedAt, standing.isSilent] = [undefined, undefined, undefined];
-    [standing.level, standing.levelAt] = [0, at.now];
+    [standing.level, standing.levelAt, standing.error] = [0, at.now, undefined];
   }
 }
 
