@@ -170,7 +170,11 @@ it('drains a host, whose run goes on, and shows partitions under their real hold
   await server.makeDue('d/job');
   await groupIs('d/orders', { unheld: [] });
   const drained = await api('drains', { action: 'drain', who: 'old-1', reason: 'reboot' });
-  expect(drained).toEqual({ status: 200, message: expect.stringContaining('undrain old-1') });
+  expect(drained).toEqual({
+    status: 200,
+    message: expect.stringContaining('undrain old-1'),
+    warning: expect.stringContaining("No instance is left for 'd/job' and 1 more"),
+  });
   void two.share('d/orders', { ...options, owner: 'new-1:7' }, untilStopping);
   await groupIs('d/orders', {
     instances: [
@@ -194,6 +198,51 @@ it('drains a host, whose run goes on, and shows partitions under their real hold
   expect(await run('drain', 'typo')).toMatch(/holds nothing.*No live instance/s);
   const misread = { action: 'drain', who: 'x.job/record' };
   expect(await api('drains', misread)).toMatchObject({ status: 400 });
+});
+
+it('counts what a drained instance holds while it stops, and names a drain that remains', async () => {
+  const [client, stop, finished] = [await open(), new AbortController(), Promise.withResolvers()];
+  onTestFinished(() => finished.resolve(undefined));
+  const options = { partitions: 2, ttl: 120_000, owner: 'slow-1:7', instance: 'slow' };
+  void client.share('stopping', { ...options, signal: stop.signal }, () => finished.promise);
+  await groupIs('stopping', { instances: [{ state: 'serving' }], unheld: [] });
+  void client.share(
+    'stopping',
+    { ...options, owner: 'twin:7', signal: stop.signal },
+    untilStopping,
+  );
+  await groupIs('stopping', { instances: [{ state: 'serving' }, { state: 'duplicate' }] });
+  await api('drains', { action: 'drain', who: 'twin' });
+  stop.abort();
+  await groupIs('stopping', { instances: [], reserved: [{ name: 'slow', partitions: [0, 1] }] });
+  expect(await run('groups', 'stopping')).toContain('restart is awaited for partitions 0-1');
+  for (const who of ['slow-1', 'slow']) await api('drains', { action: 'drain', who });
+  const groups = [{ name: 'stopping', held: 2 }];
+  expect((await api('work?only=drains')).drains).toEqual(
+    expect.arrayContaining(
+      ['slow-1', 'slow'].map((who) => expect.objectContaining({ who, groups })),
+    ),
+  );
+  await groupIs('stopping', { reserved: [] });
+  await api('drains', { action: 'drain', who: 'slow', prefix: 'stop' });
+  expect(await run('undrain', 'slow')).toMatch(/has ended.*Another drain/s);
+  expect(await run('undrain', 'slow', '--prefix', 'stop')).toContain('gets work again');
+});
+
+it('shows why an instance is sick, and a partition that fails at all but the drained', async () => {
+  const client = await open();
+  const join = (name: string, owner: string, fails: (partition: number) => boolean) =>
+    void client.share(name, { partitions: 4, ttl: 120_000, owner }, (hold, partition) =>
+      fails(partition) ? Promise.reject(new Error('no such table')) : untilStopping(hold),
+    );
+  await api('drains', { action: 'drain', who: 'away' });
+  for (const owner of ['here-1', 'here-2', 'away']) join('poisoned', owner, (one) => one === 0);
+  join('wrong', 'good', () => false);
+  await groupIs('wrong', { unheld: [] });
+  join('wrong', 'bad', () => true);
+  const sick = { state: 'sick', failing: [], error: 'no such table' };
+  await groupIs('wrong', { instances: [{ held: [0, 1, 2, 3] }, sick] });
+  await groupIs('poisoned', { failing: [0], unheld: [0] });
 });
 
 it("expires a group's partitions in a test", async () => {

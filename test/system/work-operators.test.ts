@@ -81,6 +81,7 @@ it('shows jobs and groups, and reports those that nobody serves', async () => {
     service.schedule('a/broken', options, () => Promise.reject(new Error('as planned'))),
     service.schedule('a/busy', options, untilStopping),
     service.share('a/orders', { partitions: 4, owner: 'web-1', value: '\x1b[2J' }, untilStopping),
+    service.share('b/batches', { partitions: 4 }, () => undefined),
     service.share('b/wrong', { partitions: 1, owner: 'web-2' }, () =>
       Promise.reject(new Error('no such table')),
     ),
@@ -121,9 +122,10 @@ it('shows jobs and groups, and reports those that nobody serves', async () => {
   const gauges = async () => (await (await ask('/metrics')).text()).match(/^lockstep_.*/gm)!;
   const expected = [
     ...['jobs 210', 'jobs_overdue 2', 'jobs_failed 1', 'jobs_long_running 1', 'jobs_no_instance 1'],
-    ...['jobs_paused 1', 'partitions 8', 'partitions_failing 1', 'job_failed{name="a/broken"} 1'],
+    ...['jobs_paused 1', 'partitions 12', 'partitions_failing 1', 'job_failed{name="a/broken"} 1'],
     ...['job_long_running{name="a/slow"} 1', 'group_partitions_unheld{name="a/retired"} 3'],
-    'group_instances_sick{name="b/wrong"} 1',
+    ...['group_instances_sick{name="b/wrong"} 1', 'group_partitions_unheld{name="b/wrong"} 1'],
+    'group_partitions_unheld{name="b/batches"} 0',
   ].map((line) => `lockstep_${line}`);
   await expect.poll(gauges, { interval: 250 }).toEqual(expect.arrayContaining(expected));
   const series = (await gauges()).filter((line) => line.startsWith('lockstep_job_failed{'));

@@ -204,6 +204,8 @@ describe.runIf(testsWith('chromium'))('jobs and groups in the console', () => {
     await act('Pause…', 'an audit');
     await expectText(details(), 'By tenant pay: an audit');
     await act('Drain…', 'ours only');
+    await expectText(dialog(), "No instance is left for '/pay/sweep'.");
+    await dialog().getByRole('button', { name: 'Close', exact: true }).last().click();
     await expectText(details().getByLabel('Instances'), 'drained');
     expect((await api('job?name=foreign')).instances[0].isDrained).toBeUndefined();
     await details().getByRole('link', { name: 'See its drain' }).click();

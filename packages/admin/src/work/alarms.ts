@@ -104,15 +104,21 @@ const OF_JOBS: Readonly<Record<JobTrouble, (job: JobView) => Finding>> = {
   'no-instance': unserved,
 };
 
-const unheld = ({ name, partitions, unheld: count, instances }: GroupHealth): Finding => ({
-  id: 'partition-unheld',
-  reason: `In ${shown(name)}, ${count} of ${partitions} partitions have no holder.`,
-  remedy:
-    instances > 0
-      ? 'Check the state and the error of each instance.'
-      : `Start an instance. ${retire(`${name}.group/${PART.plan}`)}`,
-  command: groups(name),
-});
+function unheldRemedy({ name, instances, drained }: GroupHealth): string {
+  if (instances === 0) return `Start an instance. ${retire(`${name}.group/${PART.plan}`)}`;
+  if (drained === instances) return 'All instances are drained. `lockstep drain` lists the drains.';
+  return 'Check the state and the error of each instance.';
+}
+
+function unheld(group: GroupHealth): Finding {
+  const { name, partitions, unheld: count } = group;
+  return {
+    id: 'partition-unheld',
+    reason: `In ${shown(name)}, ${count} of ${partitions} partitions have no holder.`,
+    remedy: unheldRemedy(group),
+    command: groups(name),
+  };
+}
 
 function failing({ name, failing: all, error }: GroupHealth): Finding {
   const which = rangesText(all.slice(0, PARTITIONS_SHOWN));

@@ -173,7 +173,9 @@ export interface JobActionResult extends ActionResult {
  * - `stand-by`: it is well, and has no partition.
  * - `drained`: by an operator.
  */
-export type InstanceState = 'warming-up' | 'serving' | 'silent' | 'sick' | 'stand-by' | 'drained';
+/** A `duplicate` has the name of another live instance, which works instead of it. */
+export type InstanceState =
+  'warming-up' | 'serving' | 'silent' | 'sick' | 'stand-by' | 'duplicate' | 'drained';
 
 export interface InstanceView {
   readonly id: string;
@@ -209,6 +211,8 @@ export interface GroupView {
   readonly otherHolders: readonly { readonly owner: string; readonly held: readonly number[] }[];
   /** The partitions whose lock nobody holds. Each of the others is in exactly one `held`. */
   readonly unheld: readonly number[];
+  /** The partitions that nobody gets while they wait for the restart of a named instance. */
+  readonly reserved: readonly { readonly name: string; readonly partitions: readonly number[] }[];
   readonly moves: readonly MoveView[];
   /** The partitions that have failed wherever they were tried, and so no longer move. */
   readonly failing: readonly number[];

@@ -1,12 +1,10 @@
-// Drains: what each still holds, and `POST /api/drains`.
+// Drains: their list, and `POST /api/drains`.
 import {
   type Drain,
   drainKey,
   drainOf,
   FORMAT,
   folderOfKey,
-  isDrainedBy,
-  nameOf,
   noteIn,
   parse,
 } from '@lockstep/controller';
@@ -17,14 +15,12 @@ import { excerpt } from '../bridges/places.ts';
 import { checkWritable } from '../keys/key-access.ts';
 import { inSlices } from '../replica-calls.ts';
 import { type ApiCall, ApiError } from '../route.ts';
-import { spaceOf } from '../tenants/tenant-scope.ts';
+import { mayReadKey, spaceOf } from '../tenants/tenant-scope.ts';
 import { mayNotChange } from '../tenants/tenant-writes.ts';
 import type { ActionResult, DrainView } from './api.ts';
 import { checkFields, noteOf, OLD_LIBRARY, requireController, writeAudited } from './control.ts';
-import { groupFactsOf } from './group-facts.ts';
-import { groupView } from './group-view.ts';
-import { holderOf, jobFactsOf } from './job-facts.ts';
-import { foldersOf, type WorkSource } from './source.ts';
+import { type Effect, effectOf, type Holders } from './drain-effect.ts';
+import type { WorkSource } from './source.ts';
 
 const LENGTH_MAX = 256;
 /** The controller looks at every drain in every step. */
@@ -34,45 +30,9 @@ const bytesOf = (who: string): ByteString => toByteString(utf8Bytes(who));
 
 export const keyOfDrain = ({ prefix, who }: Drain): ByteString => drainKey(prefix, bytesOf(who));
 
-interface Effect extends Pick<DrainView, 'matches' | 'jobs' | 'groups'> {
-  /** It matches an instance that will go on working. */
-  readonly isIgnored: boolean;
-}
-
-function* effectOf(source: WorkSource, drain: Drain): Sliced<Effect> {
-  const isCovered = (folder: string): boolean => folder.startsWith(drain.prefix);
-  const jobs: string[] = [];
-  const groups: { name: string; held: number }[] = [];
-  let [matches, isIgnored] = [0, false];
-  for (const folder of foldersOf(source, 'job', isCovered)) {
-    yield;
-    const facts = jobFactsOf(source, folder);
-    if (facts === undefined) continue;
-    const isMatch = (one?: { readonly owner: string }): boolean =>
-      one !== undefined && isDrainedBy(drain, folder, one);
-    if (facts.offers.some(isMatch) || facts.rivals.some(isMatch)) matches++;
-    isIgnored ||= facts.rivals.some(isMatch) || (facts.isOld && isMatch(facts.record.last));
-    if (isMatch(holderOf(source.keys(), facts))) jobs.push(keyText(nameOf(folder)));
-  }
-  for (const folder of foldersOf(source, 'group', isCovered)) {
-    yield;
-    const members = groupFactsOf(source, folder)?.members ?? [];
-    const matching = members.filter(({ offer }) => isDrainedBy(drain, folder, offer));
-    const view = matching.length > 0 && (yield* groupView(source, folder));
-    if (!view) continue;
-    matches++;
-    isIgnored ||= !members.some(({ offer }) => offer.reports);
-    const held = view.instances
-      .filter(({ id }) => matching.some(({ offer }) => offer.id === id))
-      .reduce((sum, one) => sum + one.held.length, 0);
-    if (held > 0) groups.push({ name: view.name, held });
-  }
-  return { matches, jobs, groups, isIgnored };
-}
-
-export function* drainView(source: WorkSource, drain: Drain): Sliced<DrainView> {
+export function* drainView(source: WorkSource, drain: Drain, known: Holders): Sliced<DrainView> {
   const note = noteIn(parse(source.keys().get(keyOfDrain(drain))?.value) ?? {});
-  const { matches, jobs, groups } = yield* effectOf(source, drain);
+  const { matches, jobs, groups } = yield* effectOf(source, drain, known);
   return { who: drain.who, prefix: keyText(drain.prefix), ...note, matches, jobs, groups };
 }
 
@@ -99,17 +59,27 @@ function drainsAskedFor({ store }: WorkSource, { body, tenant }: ApiCall): Drain
   });
 }
 
-async function warningOf(
-  source: WorkSource,
-  call: ApiCall,
-  drains: readonly Drain[],
-): Promise<string | undefined> {
-  const effects: Effect[] = [];
-  for (const drain of drains) effects.push(await inSlices(call, effectOf(source, drain)));
+/** The caller can see another drain with the same `who`, for some of the same jobs and groups. */
+function hasRelative(source: WorkSource, call: ApiCall, ended: readonly Drain[]): boolean {
+  const overlaps = (a: Drain, b: Drain): boolean =>
+    a.who === b.who && (a.prefix.startsWith(b.prefix) || b.prefix.startsWith(a.prefix));
+  const isSeen = ({ prefix }: Drain): boolean => mayReadKey(call.tenant, source.store, prefix);
+  return source
+    .index()
+    .drains()
+    .some((other) => ended.some((one) => overlaps(one, other)) && isSeen(other));
+}
+
+function warningOf(effects: readonly Effect[]): string | undefined {
   if (effects.some(({ isIgnored }) => isIgnored)) {
     return `It has ${OLD_LIBRARY}, for some of its work. Stop it instead.`;
   }
-  if (effects.some(({ matches }) => matches > 0)) return undefined;
+  const [first, ...more] = effects.flatMap(({ stranded }) => stranded);
+  if (first !== undefined) {
+    const names = excerpt(first) + (more.length > 0 ? ` and ${more.length} more` : '');
+    return `No instance is left for ${names}. That work stops until another instance starts.`;
+  }
+  if (effects.some(({ matches, groups }) => matches + groups.length > 0)) return undefined;
   return 'No live instance has that owner, host or name. The drain applies when one starts.';
 }
 
@@ -143,13 +113,20 @@ export async function actOnDrain(source: WorkSource, call: ApiCall): Promise<Act
     const write = { key: keyOfDrain(drain), value, ifRevision: isDrain ? 0 : undefined };
     await writeAudited(source, call, { action, subject }, write);
   }
-  if (!isDrain) return { message: `${shown} gets work again.` };
+  const effects: Effect[] = [];
+  for (const one of drains) effects.push(await inSlices(call, effectOf(source, one, new Map())));
+  if (!isDrain) {
+    const isShadowed = effects.some((one) => one.isShadowed) || hasRelative(source, call, drains);
+    if (!isShadowed) return { message: `${shown} gets work again.` };
+    const warning = `Another drain still keeps work from it. ${listing}.`;
+    return { message: `This drain of ${shown} has ended.`, warning };
+  }
   const word = named(spellingOf(who));
   const undo = call.body.prefix
     ? commandLine`lockstep undrain ${word} --prefix ${named(keyText(drains[0]!.prefix))}`
     : commandLine`lockstep undrain ${word}`;
   return {
     message: `${shown} gets no more work until \`${undo}\`.`,
-    warning: await warningOf(source, call, drains),
+    warning: warningOf(effects),
   };
 }

@@ -8,15 +8,19 @@ import {
   groupTermsOf,
   hopelessAt,
   isDrainedBy,
+  isHealthy,
   nameOf,
   type Offer,
   offersIn,
   PART,
   PROVEN,
+  partitionOfKey,
   partitionsPrefix,
   planOf,
+  type Seat,
   type Standing,
   standingsOf,
+  workersAmong,
 } from '@lockstep/controller';
 import type { Sliced } from '@lockstep/model';
 import type { LiveRecord } from '@lockstep/state-machine';
@@ -37,31 +41,20 @@ export interface GroupFacts {
   readonly folder: Folder;
   readonly partitions: number;
   readonly members: readonly Member[];
-  /** See `GroupView`. */
-  readonly failing: readonly number[];
+  /** The partitions whose work fails at the instance that has them in its share. */
+  readonly failed: readonly number[];
+  readonly seats: ReadonlyMap<string, Seat>;
 }
 
 export const ascending = (numbers: Iterable<number>): number[] =>
   Array.from(Uint32Array.from(numbers).sort());
-
-/** While every instance is sick, no move would help, so each failure counts. */
-function failingAmong(members: readonly Member[]): number[] {
-  const healthy = members.flatMap(({ standing }) =>
-    standing && !standing.isSilent && standing.sickUntil === undefined ? { standing } : [],
-  );
-  const hopeless = hopelessAt(healthy);
-  const failing = members.flatMap(({ share, report: { failures } }) =>
-    share.filter((one) => failures.has(one)),
-  );
-  return ascending(healthy.length === 0 ? failing : failing.filter((one) => hopeless.has(one)));
-}
 
 /** Undefined unless the folder has a group's plan. */
 export const groupFactsOf = cached((keys, folder): GroupFacts | undefined => {
   const stored = keys.get(folder + PART.plan);
   const plan = stored && planOf(stored.value);
   if (plan === undefined) return undefined;
-  const standings = standingsOf(keys.get(folder + PART.standings)).instances;
+  const { instances: standings, seats } = standingsOf(keys.get(folder + PART.standings));
   const members = offersIn(keys, folder, groupTermsOf)
     .valid.filter(({ partitions }) => partitions === plan.partitions)
     .map((offer) => ({
@@ -70,20 +63,48 @@ export const groupFactsOf = cached((keys, folder): GroupFacts | undefined => {
       report: groupReportOf(keys.get(folder + PART.reports + offer.id)),
       share: plan.shares.get(offer.id) ?? [],
     }));
-  return { folder, partitions: plan.partitions, members, failing: failingAmong(members) };
+  const failed = members.flatMap(({ share, report: { failures } }) =>
+    share.filter((one) => failures.has(one)),
+  );
+  return { folder, partitions: plan.partitions, members, failed: ascending(failed), seats };
 });
 
-export function instanceStateOf(
-  { folder }: GroupFacts,
-  { offer, standing, share }: Member,
-  drains: readonly Drain[],
-): InstanceState {
-  if (standing && drains.some((drain) => isDrainedBy(drain, folder, offer))) return 'drained';
+interface Verdict {
+  readonly states: ReadonlyMap<Member, InstanceState>;
+  /** See `GroupView`. */
+  readonly failing: readonly number[];
+}
+
+function stateOf({ offer, standing, share }: Member, isWorker: boolean): InstanceState {
   if (standing?.isSilent) return 'silent';
   if (standing?.sickUntil !== undefined) return 'sick';
+  if (standing && !isWorker) return 'duplicate';
   if (standing ? standing.level < PROVEN : offer.reports) return 'warming-up';
   return share.length > 0 ? 'serving' : 'stand-by';
 }
+
+/** What follows from the facts and the drains, which change independently. */
+export function verdictOn(facts: GroupFacts, drains: readonly Drain[]): Verdict {
+  const { folder, members, failed } = facts;
+  const managed = members.flatMap((member) => {
+    const { offer, standing, share } = member;
+    const isDrained = drains.some((drain) => isDrainedBy(drain, folder, offer));
+    return standing ? { member, offer, standing, share, isDrained } : [];
+  });
+  const workers = workersAmong(managed);
+  const working = new Set(workers.map(({ member }) => member));
+  const states = new Map(members.map((one) => [one, stateOf(one, working.has(one))]));
+  for (const { member, isDrained } of managed) if (isDrained) states.set(member, 'drained');
+  // While every instance is sick, no move would help, so each failure counts.
+  const healthy = workers.filter(isHealthy);
+  const hopeless = hopelessAt(healthy);
+  const failing = healthy.length === 0 ? failed : failed.filter((one) => hopeless.has(one));
+  return { states, failing };
+}
+
+/** The last error of its failing partitions, or else the error that has made it sick. */
+export const errorOf = ({ report, standing }: Member): string | undefined =>
+  report.error ?? standing?.error;
 
 /** The oldest key of each partition's lock. Its cost follows the keys, and not the partitions. */
 export function* holdingsOf(
@@ -98,10 +119,11 @@ export function* holdingsOf(
     replica.state.range(store.keyspace, from, undefined, (key, record) => {
       if (!key.startsWith(prefix)) return false;
       last = key;
-      const partition = Number(/^(0|[1-9]\d*)\/[^/]+$/.exec(key.slice(prefix.length))?.[1]);
+      const [group, partition = NaN] = partitionOfKey(key) ?? [];
       const oldest = holdings.get(partition)?.createRevision ?? Infinity;
       const isOldest = record.createRevision < oldest;
-      if (record.lease !== 0 && partition < partitions && isOldest) holdings.set(partition, record);
+      const isLock = group === folder && record.lease !== 0 && partition < partitions;
+      if (isLock && isOldest) holdings.set(partition, record);
       return --left > 0;
     });
     from = `${last}\0`;

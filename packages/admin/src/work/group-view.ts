@@ -5,10 +5,11 @@ import { keyText } from '@lockstep/replica';
 import type { GroupView, InstanceView } from './api.ts';
 import {
   ascending,
+  errorOf,
   groupFactsOf,
   holdingsOf,
-  instanceStateOf,
   type Member,
+  verdictOn,
 } from './group-facts.ts';
 import { ownerIn } from './job-facts.ts';
 import type { WorkSource } from './source.ts';
@@ -40,7 +41,7 @@ const newList = (): number[] => [];
 export function* groupView(source: WorkSource, folder: Folder): Sliced<GroupView | undefined> {
   const facts = groupFactsOf(source, folder);
   if (facts === undefined) return undefined;
-  const { partitions, members, failing } = facts;
+  const { partitions, members, seats } = facts;
   const holdings = yield* holdingsOf(source, facts);
   const planned = new Array<Member | undefined>(partitions);
   for (const member of members) for (const partition of member.share) planned[partition] = member;
@@ -64,10 +65,11 @@ export function* groupView(source: WorkSource, folder: Folder): Sliced<GroupView
     leaving.getOrInsertComputed(next, newList).push(partition);
   }
 
-  const drains = source.index().drains();
+  const { states, failing } = verdictOn(facts, source.index().drains());
+  const { steady } = source.now();
   const instances = members.map((member): InstanceView => {
     const { offer, share, report } = member;
-    const state = instanceStateOf(facts, member, drains);
+    const state = states.get(member)!;
     const failed = ascending(report.failures.partitions());
     return {
       id: offer.id,
@@ -78,7 +80,7 @@ export function* groupView(source: WorkSource, folder: Folder): Sliced<GroupView
       partitions: ascending(share),
       held: held.get(member) ?? [],
       failing: failed,
-      error: failed.length > 0 || state === 'sick' ? report.error : undefined,
+      error: failed.length > 0 || state === 'sick' ? errorOf(member) : undefined,
       isOld: !offer.reports || undefined,
     };
   });
@@ -90,6 +92,11 @@ export function* groupView(source: WorkSource, folder: Folder): Sliced<GroupView
       typeof owner === 'string' ? { owner, held: list } : [],
     ),
     unheld,
+    reserved: [...seats].flatMap(([name, seat]) => {
+      const open =
+        steady < seat.reservedUntil ? seat.partitions.filter((one) => !planned[one]) : [];
+      return open.length > 0 ? { name, partitions: ascending(open) } : [];
+    }),
     moves: [...moves].flatMap(([holder, leaving]) => {
       const from = typeof holder === 'string' ? holder : holder.offer.owner;
       return [...leaving].map(([to, list]) => ({ from, to: to?.offer.owner, partitions: list }));

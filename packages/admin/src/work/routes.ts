@@ -9,6 +9,7 @@ import { type ApiCall, ApiError, type ApiRoute } from '../route.ts';
 import { drained, sendHeaders } from '../send.ts';
 import { mayReadKey } from '../tenants/tenant-scope.ts';
 import type { JobDetails } from './api.ts';
+import type { Holders } from './drain-effect.ts';
 import { actOnDrain, drainView, keyOfDrain } from './drains.ts';
 import { groupView } from './group-view.ts';
 import { actOnJob, noSuchJob } from './job-actions.ts';
@@ -51,11 +52,12 @@ function* listPieces(source: WorkSource, call: ApiCall): Pieces {
   for (const folder of folders('group')) yield item(yield* groupView(source, folder));
   separator = '';
   yield '],"drains":[';
+  const holders: Holders = new Map();
   const keyed = isListed('drains') && name === undefined ? drains : [];
   for (const drain of keyed.toSorted((a, b) => (keyOfDrain(a) < keyOfDrain(b) ? -1 : 1))) {
     const overlaps = drain.prefix.startsWith(prefix) || prefix.startsWith(drain.prefix);
     if (overlaps && mayReadKey(tenant, source.store, drain.prefix)) {
-      yield item(yield* drainView(source, drain));
+      yield item(yield* drainView(source, drain, holders));
     }
   }
   yield ']}\n';

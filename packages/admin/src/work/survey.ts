@@ -3,7 +3,7 @@ import { type Folder, nameOf } from '@lockstep/controller';
 import type { Sliced } from '@lockstep/model';
 import { keyText } from '@lockstep/replica';
 import type { JobView } from './api.ts';
-import { groupFactsOf, holdingsOf, instanceStateOf } from './group-facts.ts';
+import { errorOf, groupFactsOf, holdingsOf, verdictOn } from './group-facts.ts';
 import { GRACE_MS, jobView } from './job-view.ts';
 import { foldersOf, type WorkSource } from './source.ts';
 
@@ -18,8 +18,9 @@ export interface GroupHealth {
   readonly name: string;
   readonly partitions: number;
   readonly instances: number;
+  readonly drained: number;
   readonly held: Uint16Array;
-  /** How many partitions two surveys in a row found without a holder, so a move does not count. */
+  /** How many partitions have had no holder since the survey before, so a move does not count. */
   readonly unheld: number;
   readonly failing: readonly number[];
   readonly error: string | undefined;
@@ -58,22 +59,32 @@ function* groupHealth(
 ): Sliced<GroupHealth | undefined> {
   const facts = groupFactsOf(source, folder);
   if (facts === undefined) return undefined;
-  const { partitions, members, failing } = facts;
+  const { partitions, members, failed } = facts;
   const holdings = yield* holdingsOf(source, facts);
-  const released = before?.held.filter((one) => !holdings.has(one)).length ?? 0;
+  // Work that returns soon is rarely seen with its lock. Work that fails soon is not served.
+  const locked = source.index().takeLocked(folder);
+  const served = new Uint8Array(partitions);
+  for (const { offer, share } of members) {
+    if (offer.reports) for (const one of share) served[one] = Number(locked.has(one));
+  }
+  for (const one of failed) served[one] = 0;
   yield;
-  const drains = source.index().drains();
+  const held = Uint16Array.from(holdings.keys());
+  for (const list of [held, before?.held ?? []]) for (const one of list) served[one] = 1;
+  yield;
+  const { states, failing } = verdictOn(facts, source.index().drains());
   return {
     name: keyText(nameOf(folder)),
     partitions,
     instances: members.length,
-    held: Uint16Array.from(holdings.keys()),
-    unheld: before?.partitions === partitions ? partitions - holdings.size - released : 0,
+    drained: members.filter((member) => states.get(member) === 'drained').length,
+    held,
+    unheld: before?.partitions === partitions ? served.filter((one) => one === 0).length : 0,
     failing,
     error: members.find(({ report }) => report.failures.has(failing[0]!))?.report.error,
     sick: members
-      .filter((member) => instanceStateOf(facts, member, drains) === 'sick')
-      .map(({ offer, report }) => ({ owner: offer.owner, error: report.error })),
+      .filter((member) => states.get(member) === 'sick')
+      .map((member) => ({ owner: member.offer.owner, error: errorOf(member) })),
   };
 }
 

@@ -24,6 +24,7 @@ export const INSTANCE_STATES: Readonly<Record<InstanceState, Look>> = {
   serving: ['good', 'check', 'serving'],
   'warming-up': ['accent', 'up', 'warming up'],
   'stand-by': ['neutral', 'clock', 'stand-by'],
+  duplicate: ['warning', 'warning', 'duplicate'],
   drained: ['neutral', 'pause', 'drained'],
   silent: ['error', 'warning', 'silent'],
   sick: ['error', 'close', 'sick'],

@@ -19,6 +19,7 @@ const RANGES_MAX = 40;
 const MEANINGS: Partial<Record<InstanceState, string>> = {
   'warming-up': 'It is new, and earns its share step by step.',
   silent: 'It does not answer, and has lost its share. Its locks stay until its lease ends.',
+  duplicate: 'Another live instance has its name, and works instead. Give each its own name.',
   sick: 'All its work has failed. It gets a new trial later.',
 };
 
@@ -97,7 +98,7 @@ function whereIs(typed: string, group: GroupView, shares: readonly Share[]): str
 function Group({ group, shares }: { group: GroupView; shares: readonly Share[] }): VNode {
   const { holder } = useRoute().params;
   const [typed, setTyped] = useState('');
-  const { name, partitions, unheld, failing, moves, instances } = group;
+  const { name, partitions, unheld, reserved, failing, moves, instances } = group;
   const isChosen = ({ id }: Share): number => Number(id === `${name} ${holder}`);
   const holders = shares
     .filter(({ owner }) => owner !== undefined)
@@ -113,6 +114,12 @@ function Group({ group, shares }: { group: GroupView; shares: readonly Share[] }
       {unheld.length > 0 && (
         <Notice tone="error" title={`Nobody holds ${plural(unheld.length, 'partition')}:`}>
           {listed(unheld)}.{instances.length === 0 && ' No instance is live. Start one.'}
+          {reserved.slice(0, HOLDERS_SHOWN).map((seat) => (
+            <span key={seat.name}>
+              {' '}
+              The restart of <Name value={seat.name} /> is awaited for {listed(seat.partitions)}.
+            </span>
+          ))}
         </Notice>
       )}
       {failing.length > 0 && (

@@ -23,7 +23,7 @@ function rowsOf({ name, partitions, instances, otherHolders, unheld }: GroupView
   ];
 }
 
-function notesOf({ name, instances, moves, failing }: GroupView): string[] {
+function notesOf({ name, instances, moves, failing, reserved }: GroupView): string[] {
   function list(partitions: readonly number[]): string {
     const text = rangesText(partitions);
     const shown = text.length > RANGES_LENGTH_MAX ? `${text.slice(0, RANGES_LENGTH_MAX)}…` : text;
@@ -35,6 +35,10 @@ function notesOf({ name, instances, moves, failing }: GroupView): string[] {
       const next = to === undefined ? '' : ` for ${to}`;
       return `${from} has yet to release ${list(partitions)}${next}`;
     }),
+    ...reserved.map(
+      (seat) =>
+        `${shownName(seat.name)} has left, and its restart is awaited for ${list(seat.partitions)}`,
+    ),
     ...failures.map(({ owner, failing: own, error }) => {
       const what = own.length > 0 ? `fails on ${list(own)}` : 'has failed';
       return `${owner} ${what}${error ? `: ${error}` : ''}`;
