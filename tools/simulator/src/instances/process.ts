@@ -184,7 +184,8 @@ export class Process {
       const answer = yield* this.tryWrite([[key, revision]], put);
       if (answer === undefined) continue;
       if (answer.isMade) return answer.revision;
-      if (answer.found?.text === JSON.stringify(value)) return answer.found.revision;
+      // An earlier try has succeeded. If that was a delete, no key is left to have a revision.
+      if (answer.found?.text === JSON.stringify(value)) return (answer.found ?? answer).revision;
       return isSure ? 0 : undefined;
     }
     return undefined;
