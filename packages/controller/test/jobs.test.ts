@@ -435,6 +435,66 @@ describe('an operator', () => {
     expect(hours()).toEqual([3, 4]);
   });
 
+  it.each(['latest', 'all'])('runs a range once beside the catch-up of missed: %s', (missed) => {
+    join('a', { ...HOURLY, missed });
+    world.control('report', { paused });
+    world.pass(3.5 * HOUR);
+    const requests = [{ from: START + HOUR, to: world.now.wall }];
+    world.control('report', { paused: undefined, requests });
+    world.pass(HOUR);
+    expect(hours()).toEqual([1, 2, 3, 4]);
+  });
+
+  it('runs a time once, if it is asked for while its order waits for the lock', () => {
+    join('a');
+    world.put('report/other', 'other', world.grant());
+    world.pass(HOUR + MINUTE);
+    world.control('report', { requests: [{ due: START + HOUR }] });
+    world.settle();
+    world.delete('report/other');
+    world.pass(HOUR);
+    expect(hours()).toEqual([1, 2]);
+  });
+
+  it.each([
+    ['waits for its retry', 0],
+    ['has no instance for its retry', MINUTE],
+  ])('does not retry a run that a request has finished while it %s', (_, outageMs) => {
+    const failing = Object.assign(join('a'), { ending: 'failed' });
+    world.pass(HOUR);
+    failing.die();
+    world.pass(outageMs);
+    world.control('report', { requests: [{ from: START, to: START + HOUR }] });
+    join('b');
+    world.pass(HOUR);
+    expect(runs.map(({ hour, by }) => `${hour} ${by}`)).toEqual(['1 a', '0 b', '1 b', '2 b']);
+  });
+
+  it('goes on with the retries of a run, if the request for its time has failed too', () => {
+    const instance = Object.assign(join('a', { ...HOURLY, attempts: 2 }), { ending: 'failed' });
+    world.pass(HOUR);
+    world.control('report', { paused, requests: [{ due: START + HOUR }] });
+    world.pass(MINUTE);
+    instance.ending = 'succeeded';
+    world.control('report', { paused: undefined });
+    world.settle();
+    expect(runs.map(({ attempt }) => attempt)).toEqual([1, 1, 2, 2]);
+  });
+
+  it('leaves a long range out of the catch-up, but not the further times of a new schedule', () => {
+    const old = join('old', { ...HOURLY, missed: 'all' });
+    world.control('report', { paused });
+    world.pass(1102 * HOUR);
+    world.control('report', { requests: [{ from: START + 2 * HOUR, to: START + 1101 * HOUR }] });
+    world.settle();
+    old.die();
+    join('new', { every: HOUR / 2, missed: 'all' });
+    world.control('report', { paused: undefined });
+    world.settle();
+    const all = Array.from({ length: 2203 }, (_, at) => 1 + at / 2);
+    expect(hours().sort((a, b) => a - b)).toEqual(all);
+  });
+
   it('stops a run, which is not repeated', () => {
     const instance = hanging('a');
     world.pass(HOUR);

@@ -6,7 +6,7 @@ const OUTCOMES = [
   ...(['succeeded', 'failed', 'abandoned', 'cancelled'] as const),
 ];
 
-/** Further times that an operator runs early run again in their turn. */
+/** The times of any further stretch run again in their turn. A range adds only one. */
 export const RUN_EARLY_MAX = 1000;
 
 /** One due time, through all its attempts. */
@@ -43,6 +43,11 @@ export interface Gap {
   readonly to: number;
 }
 
+/** Each time of this schedule from one time to another, ends included. */
+export interface Stretch extends Gap {
+  readonly schedule: string;
+}
+
 export interface JobRecord {
   readonly schedule: string;
   /** No time up to this one gets a new run. */
@@ -57,7 +62,7 @@ export interface JobRecord {
   readonly waiting?: Run | undefined;
   readonly gap?: Gap | undefined;
   /** Missed times after `next` that an operator has run, and that the catch-up leaves out. */
-  readonly runEarly?: readonly number[] | undefined;
+  readonly runEarly?: readonly Stretch[] | undefined;
 }
 
 function runOf(fields: unknown): Run | undefined {
@@ -91,6 +96,11 @@ export function gapOf(fields: unknown): Gap | undefined {
   return isCount(from) && isCount(to) ? { from, to } : undefined;
 }
 
+function stretchOf(fields: unknown): Stretch[] {
+  const [gap, schedule] = [gapOf(fields), isFields(fields) && fields.schedule];
+  return gap && typeof schedule === 'string' ? [{ ...gap, schedule }] : [];
+}
+
 /** Undefined for a value of another shape. */
 export function jobRecordOf(bytes: Uint8Array): JobRecord | undefined {
   const fields = parse(bytes) ?? {};
@@ -106,7 +116,7 @@ export function jobRecordOf(bytes: Uint8Array): JobRecord | undefined {
   const reading = isStale ? 0 : countOf(fields.reading);
   const [last, gap] = [runOf(fields.last), gapOf(fields.gap)];
   const early = listOf(fields.runEarly).slice(0, RUN_EARLY_MAX);
-  const runEarly = early.length > 0 ? early.filter((time) => isCount(time)) : undefined;
+  const runEarly = early.length > 0 ? early.flatMap(stretchOf) : undefined;
   return { schedule, after, next, reading, run, waiting, last, gap, runEarly };
 }
 

@@ -1,26 +1,23 @@
 // Follows the run that an instance was given, from its start to its end.
 import { probe } from '@lockstep/model';
 import type { Attempt } from '../formats/job-history.ts';
-import { RUN_EARLY_MAX, type Run } from '../formats/job-record.ts';
+import type { Run } from '../formats/job-record.ts';
 import type { JobReport } from '../formats/job-report.ts';
 import { nameOf } from '../formats/keys.ts';
 import { storedSchedule } from '../time/schedule.ts';
-import { scheduledTime } from './calendar.ts';
+import { noteRunEarly, scheduledTime } from './calendar.ts';
 import { changeRun, type Draft, finish, hasReached, pass } from './draft.ts';
 
 type Details = Partial<Pick<JobReport, 'error' | 'exitCode' | 'output'>>;
 
 /** A run that begins or is cancelled uses its time up. So does one on request. */
 function useTime(draft: Draft, { due, reading = due, isManual }: Run): void {
-  const { after, next, schedule: text, runEarly = [] } = draft.record;
+  const { after, next, schedule: text } = draft.record;
   const schedule = storedSchedule(text);
   const isComing = (): boolean =>
     due === next || (schedule !== undefined && due === scheduledTime(draft, schedule)?.time);
   if (isManual && !isComing()) {
-    const isMissed = due > after && schedule?.next(due - 1) === due && !runEarly.includes(due);
-    if (isMissed && runEarly.length < RUN_EARLY_MAX) {
-      draft.record = { ...draft.record, runEarly: [...runEarly, due] };
-    }
+    if (due > after && schedule?.next(due - 1) === due) noteRunEarly(draft, schedule, due);
     return;
   }
   if (!isManual && due <= after) return;

@@ -1,6 +1,6 @@
 // Keeps the record's schedule and next time right, and says which time is to run.
 import type { Request } from '../formats/job-control.ts';
-import type { Gap, JobRecord, Run } from '../formats/job-record.ts';
+import { type Gap, type JobRecord, RUN_EARLY_MAX, type Run } from '../formats/job-record.ts';
 import { type Due, dueAt, latestDue, type Schedule, storedSchedule } from '../time/schedule.ts';
 import { changeRun, type Draft, nextOf, pass, withdraw } from './draft.ts';
 
@@ -51,6 +51,29 @@ export function resetJob(draft: Draft): void {
   withdraw(draft);
 }
 
+const isWithin = ({ from, to }: Gap, time: number): boolean => from <= time && time <= to;
+
+const hasRunEarly = ({ runEarly = [] }: JobRecord, time: number): boolean =>
+  runEarly.some(
+    (one) => isWithin(one, time) && storedSchedule(one.schedule)?.next(time - 1) === time,
+  );
+
+/** An operator runs this missed time out of turn, so the catch-up is to leave it out. */
+export function noteRunEarly(draft: Draft, { text, next }: Schedule, due: number): void {
+  if (hasRunEarly(draft.record, due)) return;
+  const { runEarly: all = [] } = draft.record;
+  const last = all.at(-1);
+  const runEarly =
+    last?.schedule === text && next(last.to) === due
+      ? all.with(-1, { ...last, to: due })
+      : [...all, { from: due, to: due, schedule: text }];
+  if (runEarly.length <= RUN_EARLY_MAX) draft.record = { ...draft.record, runEarly };
+}
+
+/** A scheduled run leaves such a time to the request, or the time would run twice. */
+export const isRequested = ({ control }: Draft, time: number): boolean =>
+  control.requests.some((one) => ('due' in one ? one.due === time : isWithin(one, time)));
+
 /** The time that the policy for missed times would run now. `skip` passes it over instead. */
 export function scheduledTime(
   { record, now, offers }: Draft,
@@ -61,7 +84,7 @@ export function scheduledTime(
   const { missed } = offers.at(-1)!;
   const due = missed === 'all' ? first : latestDue(schedule, first, now.wall);
   const isTooLate = missed === 'none' && now.wall - due.time > LATE_MS_MAX;
-  return { ...due, skip: isTooLate || record.runEarly?.includes(due.time) === true };
+  return { ...due, skip: isTooLate || hasRunEarly(record, due.time) };
 }
 
 /** Takes the first time out of the operators' requests. */

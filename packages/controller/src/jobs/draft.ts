@@ -51,7 +51,10 @@ export function withdraw(draft: Draft): void {
 export function finish(draft: Draft, run: Run, outcome: Run['outcome']): void {
   const { instance, since, reading, attempts, timeLimit, ...kept } = run;
   const last = { ...kept, outcome, endedAt: run.endedAt ?? draft.now.wall };
-  draft.record = { ...draft.record, last };
+  // A request may have done the work of the run that waits for it.
+  const { waiting } = draft.record;
+  const isDone = outcome === 'succeeded' && run.isManual && waiting?.due === run.due;
+  draft.record = { ...draft.record, last, waiting: isDone ? undefined : waiting };
   changeRun(draft, undefined);
   withdraw(draft);
 }
@@ -68,7 +71,7 @@ export function pass(draft: Draft, schedule: Schedule, due: Due): void {
   // Operators know a job of 0.11.0's libraries by a record without it, also after a restore.
   const isOld = draft.offers.length === 0 && draft.record.reading === undefined;
   const reading = isOld ? undefined : found;
-  const early = draft.record.runEarly?.filter((time) => time > due.time);
+  const early = draft.record.runEarly?.filter(({ to }) => to > due.time);
   const times = { after: due.time, next, reading, runEarly: early?.length ? early : undefined };
   draft.record = { ...draft.record, schedule: schedule.text, ...times };
 }

@@ -3,7 +3,7 @@ import { probe } from '@lockstep/model';
 import type { Run } from '../formats/job-record.ts';
 import { nameOf } from '../formats/keys.ts';
 import type { Due, Schedule } from '../time/schedule.ts';
-import { scheduledTime, takeRequest } from './calendar.ts';
+import { isRequested, scheduledTime, takeRequest } from './calendar.ts';
 import { changeRun, type Draft, finish, hasReached, nextOf, pass, withdraw } from './draft.ts';
 
 /** Work that kills its process each time must not block the later runs. */
@@ -36,11 +36,15 @@ function isAwaited(draft: Draft, { owner, since = 0, timeLimit = Infinity }: Run
   return true;
 }
 
+const yieldsToRequest = (draft: Draft, run: Run): boolean =>
+  !run.isManual && !draft.record.waiting && isRequested(draft, run.due);
+
 function mayKeepOrder(draft: Draft, run: Run, schedule: Schedule | undefined): boolean {
   const { available, fleet, now, control } = draft;
   const offer = available.find(({ id }) => id === run.instance);
   if (!offer || !schedule || !draft.order || !draft.report) return false;
   if (control.paused && !run.isManual) return false;
+  if (yieldsToRequest(draft, run)) return false;
   if (isAwaited(draft, run)) return true;
   if (run.attempt === 0 && !run.isManual) {
     const due = scheduledTime(draft, schedule);
@@ -90,7 +94,7 @@ function firstRun(draft: Draft, schedule: Schedule): Run | undefined {
     pass(draft, schedule, due);
     due = undefined;
   }
-  if (due && draft.record.last?.isManual) return newRun(due);
+  if (due && draft.record.last?.isManual && !isRequested(draft, due.time)) return newRun(due);
   return requestedRun(draft, schedule) ?? (due && newRun(due));
 }
 
@@ -116,14 +120,16 @@ export function giveRun(draft: Draft, schedule: Schedule, shunned: string | unde
     finish(draft, run, 'abandoned');
     return;
   }
-  if (run && !isReadyAgain(draft, run)) {
+  const isReady = run === undefined || isReadyAgain(draft, run);
+  if (run && (!isReady || yieldsToRequest(draft, run))) {
     // A request waits neither for a back-off nor for the end of a pause.
     const request =
       run.isManual || draft.record.waiting ? undefined : requestedRun(draft, schedule);
-    if (request === undefined) return;
-    probe('request goes before a waiting run');
-    draft.record = { ...draft.record, waiting: run };
-    run = request;
+    if (request) {
+      probe('request goes before a waiting run');
+      draft.record = { ...draft.record, waiting: run };
+      run = request;
+    } else if (!isReady) return;
   }
   run ??= firstRun(draft, schedule);
   if (run === undefined) {
