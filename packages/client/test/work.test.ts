@@ -41,7 +41,10 @@ it('runs work once that blocks the event loop beyond the TTL, and logs the loss'
 
 it('logs each loss', async () => {
   let attempts = 0;
-  await start(async ({ signal }) => {
+  await miss();
+  // The order may go before the new hold watches its key. Without grace, that ends the hold first.
+  const client = await member.connect({ grace: LONG.ttl });
+  void client.schedule(name, { ...DAILY, ...LONG }, async ({ signal }) => {
     if (++attempts > 2) return;
     await member.delete((await member.queue(name))[0]!.key);
     throw await aborted(signal);
