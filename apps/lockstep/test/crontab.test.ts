@@ -86,6 +86,8 @@ it.each([
   ['export A=1', /^:1: it is no comment/],
   ['A="open', /^:1: end the value of A/],
   ['MLS_LEVEL=SystemHigh', /^:1: no SELinux level/],
+  ['@daily one\nCRON_TZ=Europe/Rome 0 2 * * * two', /^:2: write only a zone after CRON_TZ=/],
+  ['TZ=UTC @daily one\n@daily two', /^:1: write only a zone after TZ=/],
   ['CRON_TZ=CST\n@daily true', /^:2: timeZone must be/],
   ['@daily rm\xa0-r old', /^:1: .* U\+00A0/],
   [Buffer.from('# ä\n@daily cat ä', 'latin1'), /^:2: .* UTF-8/],
@@ -108,6 +110,11 @@ it('refuses a user that this machine lacks, of which a dry run only warns', () =
   const [line, note] = ['@daily no-such-user true', [expect.stringMatching(/^:1: .* no user/)]];
   expect(read(line, { system: true, dryRun: undefined }).errors).toEqual(note);
   expect(read(line, { system: true })).toMatchObject({ errors: [], warnings: note });
+});
+
+it('warns where a % has cut a command short', () => {
+  const { errors, warnings } = read('HOME=/\n@daily date +\\%F\n@daily rm -r /tmp/day-%d');
+  expect([errors, warnings]).toEqual([[], [expect.stringMatching(/^:3: .* first %.* \\%/)]]);
 });
 
 it('warns that it sends no mail', () => {

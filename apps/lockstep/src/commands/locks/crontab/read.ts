@@ -52,6 +52,8 @@ const IGNORED = new Map([
   ['MAILTO', 'no mail is sent; output goes to this log, and `lockstep jobs` shows failures'],
   ['RANDOM_DELAY', 'no run is delayed; to spread jobs, write a minute like 0~30'],
 ]);
+/** Schedulers for containers, such as supercronic, take a `%` as text. */
+const CUT = 'the command ends at its first %, and the rest is its input; for a plain %, write \\%';
 
 function scan(text: string, hasUser: boolean, check: Check): Found[] {
   const found: Found[] = [];
@@ -145,6 +147,7 @@ export function readCrontab(file: string, flags: ReadFlags, lookUpMs: number = 6
     const launch = (): Launch => launchOf(entry, accountOf(user), variables, !!flags.inheritEnv);
     const { command, input } = entry;
     lines.set(name, { number, name, user, command, input, terms, schedule, launch });
+    if (input !== '') check(number, () => refuse(CUT), 'warnings');
     // A dry run may be made on another machine, or by another user.
     check(number, launch, flags.dryRun ? 'warnings' : 'errors');
   }

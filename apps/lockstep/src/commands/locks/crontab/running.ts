@@ -1,5 +1,6 @@
 // The jobs of a crontab while they run, through reloads.
 import { isDeepStrictEqual } from 'node:util';
+import { commandLine, named } from '@lockstep/model/names';
 import { EXIT_CODES } from '../../../exit-code.ts';
 import { ScheduledCommand, type Scheduler } from '../scheduled-command.ts';
 import type { Line } from './read.ts';
@@ -43,7 +44,9 @@ export class RunningCrontab {
       }
     }
     for (const [name, { command }] of former) {
-      this.#scheduler.say(`'${name}' is no longer in the file; \`lockstep jobs\` still lists it`);
+      const retire = commandLine`lockstep del ${named(`${name}.job/record`)}`;
+      const step = `when no machine has it, run \`${retire}\`, or it raises an alarm`;
+      this.#scheduler.say(`'${name}' is no longer in the file; ${step}`);
       this.#slots.delete(name);
       command.leave();
     }

@@ -43,6 +43,10 @@ export function variableIn(line: string): [name: string, value: string] | undefi
   const value = /^["']/.test(text) ? /^(["'])((?:(?!\1).)*)\1$/s.exec(text)?.[2] : text;
   if (value === undefined) refuse(`end the value of ${name} with its quote, and nothing after it`);
   checkText(name + value);
+  // Some schedulers take a zone and a job on one line. Here that job would vanish.
+  if (/^(CRON_)?TZ$/.test(name) && /\S\s+\S/.test(value)) {
+    refuse(`write only a zone after ${name}=, and a job or a comment on a line of its own`);
+  }
   return [name, value];
 }
 
