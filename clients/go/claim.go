@@ -36,6 +36,8 @@ type claim struct {
 	hasMargin, hasWait, isTerm bool
 	// An offer stays out of the status and the traces.
 	isOffer bool
+	// It is for a run of the job with this name.
+	isRun bool
 }
 
 func newClaim(options []LockOption, names ...string) (claim, error) {

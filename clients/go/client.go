@@ -153,6 +153,9 @@ func (c *Client) with(ctx context.Context, claim claim, work Work) error {
 
 // acquire also returns the context for the work, which has the hold's span.
 func (c *Client) acquire(ctx context.Context, claim claim, isManual bool) (context.Context, *Hold, error) {
+	if err := c.refuseLockOfRun(ctx, claim); err != nil {
+		return nil, nil, err
+	}
 	c.mu.Lock()
 	if c.open.Err() != nil {
 		c.mu.Unlock()
@@ -172,7 +175,11 @@ func (c *Client) acquire(ctx context.Context, claim claim, isManual bool) (conte
 		return nil, nil, fmt.Errorf("waiting for %q: %w", claim.title(), err)
 	}
 	ctx = report.granted(k.token, isManual || claim.isTerm)
-	hold := newHold(ctx, k, report)
+	var hold *Hold
+	if claim.isRun {
+		ctx = context.WithValue(ctx, runKey{c, claim.names[0]}, func() bool { return hold.Err() == nil })
+	}
+	hold = newHold(ctx, k, report)
 	if !claim.isOffer {
 		c.holds.Store(hold, nil)
 	}

@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"time"
 )
 
@@ -81,6 +82,22 @@ func (j Job) offer(owner string) map[string]any {
 	return fields
 }
 
+// Under this key, the context of a job's work has a function that returns whether the run still holds the job's lock.
+type runKey struct {
+	client *Client
+	name   string
+}
+
+// refuseLockOfRun keeps a job's work from waiting for its own run. Its author may not know that the lock is held.
+func (c *Client) refuseLockOfRun(ctx context.Context, claim claim) error {
+	for _, name := range claim.names {
+		if isHeld, ok := ctx.Value(runKey{c, name}).(func() bool); ok && isHeld() {
+			return fmt.Errorf("%w: this run of the job %q already holds that lock; use the work's hold, or another name", ErrRefused, name)
+		}
+	}
+	return nil
+}
+
 type scheduledJob struct {
 	*recipe
 	work JobWork
@@ -98,7 +115,9 @@ func (j scheduledJob) obey(wanted context.Context, held offer, given *order) (er
 		run, hasBegun := Run{time.UnixMilli(given.Due).UTC(), given.Attempt}, false
 		ordered, cancel := given.limit(j.running) // Work that has begun outlasts its offer.
 		defer cancel()
-		err = j.withLock(ordered, j.claim, j.claim.title(), func(t turn) error {
+		claim := j.claim
+		claim.isRun = true
+		err = j.withLock(ordered, claim, claim.title(), func(t turn) error {
 			if hasBegun = !held.isStopping() && !t.isStopping(); !hasBegun {
 				return nil
 			}

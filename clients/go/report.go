@@ -27,6 +27,7 @@ type report struct {
 	ctx             context.Context
 	options         *Options
 	isTry, isTraced bool
+	isOffer         bool
 	facts           []slog.Attr
 	since           time.Time
 	endSpan         EndSpan
@@ -40,7 +41,7 @@ func startWait(ctx context.Context, options *Options, c claim) *report {
 	} else if c.permits > 0 {
 		kind = "semaphore"
 	}
-	r := &report{ctx: ctx, options: options, isTry: c.isTry(), isTraced: options.Tracer != nil && !c.isOffer,
+	r := &report{ctx: ctx, options: options, isTry: c.isTry(), isOffer: c.isOffer, isTraced: options.Tracer != nil && !c.isOffer,
 		facts: []slog.Attr{slog.String("name", c.title()), slog.String("kind", kind)}}
 	r.start("lockstep.wait", true)
 	r.log(slog.LevelDebug, "wait", "Waiting for a lock")
@@ -90,7 +91,7 @@ func (r *report) ended(loss Reason, isReleased bool) {
 
 func (r *report) endWait(event, message, outcome string) {
 	level := slog.LevelDebug
-	if time.Since(r.since) >= slowWait {
+	if time.Since(r.since) >= slowWait && !r.isOffer {
 		level = slog.LevelInfo
 	}
 	r.log(level, event, message, slog.String("outcome", outcome))

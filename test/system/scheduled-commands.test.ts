@@ -4,7 +4,7 @@ import { existsSync, mkdtempSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { type Client, connect } from '@lockstep/client';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { Cluster } from '../support/cluster.ts';
+import { Cluster, MAIN } from '../support/cluster.ts';
 import { startScheduler } from '../support/scheduler.ts';
 
 const YEAR = 366 * 86_400_000;
@@ -87,6 +87,16 @@ describe.runIf(process.platform === 'linux')('lockstep schedule', () => {
     await hasAttempts('missing', failure, failure);
     run.child.kill('SIGTERM');
     expect(await run.exit).toBe(0);
+  });
+
+  it("refuses the job's own lock to its command, and no other", async () => {
+    await plant('nested');
+    const lock = `'${process.execPath}' '${MAIN}' lock`;
+    const script = `${lock} unrelated -- echo got it && ${lock} nested -- echo got both`;
+    const run = schedule('nested', ['--attempts', '1'], script);
+    await hasAttempts('nested', { outcome: 'failed' });
+    await expect.poll(() => run.stderr).toContain('already holds that lock');
+    expect(run.stdout).toBe('got it\n');
   });
 
   it('keeps the end of the output, passes all of it on, and waits for no daemon', async () => {

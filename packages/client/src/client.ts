@@ -30,6 +30,7 @@ import { type KeyRange, prefixRange, type TxnResponse } from './etcd.ts';
 import { type Claim, electionClaim, leadClaim, lockClaim, semaphoreClaim } from './queue/claim.ts';
 import { Contender } from './queue/contender.ts';
 import type { Context } from './queue/context.ts';
+import { refuseLockOfRun } from './queue/deadlocks.ts';
 import { LeasePool } from './queue/lease-pool.ts';
 import type { Place, QueueContext } from './queue/place.ts';
 import { keysOf, WatchedConfig } from './recipes/config.ts';
@@ -323,6 +324,7 @@ class EtcdClient implements Client {
       let place: Place | undefined;
       try {
         const { connection } = this.#context;
+        refuseLockOfRun(connection.cluster, claim);
         if (!connection.isEstablished) await connection.establish(cancelled);
         while (!place)
           place = await new Contender(this.#context, claim, cancelled, giveUpAt).acquire();

@@ -76,6 +76,18 @@ describe.each(LANGUAGES)('a job in $language', ({ command, has }) => {
     await (await start()).endsWith('RefusedError');
   });
 
+  it("refuses the job's own lock to its work, and no other", async () => {
+    await miss();
+    const call = await start({ attempts: 1, takes: name });
+    const failed = { outcome: 'failed', error: expect.stringContaining('already holds') } as const;
+    await recorded(failed);
+    await call.cancel();
+    await call.endsWith('ok');
+    await start({ takes: `${name}-other`, endings: ['return'] });
+    await ask({ requests: [{ due: LAST }] });
+    await recorded(failed, { outcome: 'succeeded' });
+  });
+
   it('runs under the lock of its name, for which a stand-by does not wait', async () => {
     await miss();
     const holder = await other();

@@ -127,17 +127,14 @@ const commands = {
     const hold = calls.get(id).holds.at(-1);
     return outcomeOf(() => hold.commit([{ put, value }, { delete: remove }]));
   },
-  recipe(id, client, how, name, { endings, onStop, log, ...options }) {
+  recipe(id, client, how, name, { endings, onStop, log, takes, ...options }) {
     const call = { turns: [], outcome: 'pending', caller: new AbortController() };
     recipes.set(id, call);
-    const work = (hold, what) =>
-      takeTurn(
-        call.turns,
-        { endings, onStop, log },
-        hold,
-        what.due?.getTime() ?? what,
-        what.attempt,
-      );
+    async function work(hold, what) {
+      if (takes) await clients.get(client).withLock(takes, () => undefined);
+      const subject = what.due?.getTime() ?? what;
+      await takeTurn(call.turns, { endings, onStop, log }, hold, subject, what.attempt);
+    }
     const all = { ...options, signal: call.caller.signal };
     void outcomeOf(() => clients.get(client)[how](name, all, work)).then((outcome) =>
       Object.assign(call, { outcome }),

@@ -134,7 +134,7 @@ class Turn:
 
 class Recipe:
     def __init__(self, client, how, name, endings=(), onStop=None, log=None, **options):
-        self.client, self.turns = client, []
+        self.client, self.turns, self.takes = client, [], options.pop("takes", None)
         self.endings, self.stays, self.log = iter(endings), onStop == "stay", log
         spelling = {"timeZone": "timezone", "timeLimit": "time_limit"}
         options = {spelling.get(name, name): value for name, value in options.items()}
@@ -162,12 +162,18 @@ class Recipe:
             raise BaseException("the work has failed")
 
     async def in_task(self, hold, what):
+        if self.takes:
+            async with self.client.lock(self.takes):
+                pass
         with self.turn(hold, what) as is_over:
             while not is_over():
                 with suppress(asyncio.CancelledError):  # The scenario decides when the work stops.
                     await (asyncio.sleep if hold.stopping else hold.stopping.wait)(0.05)
 
     def in_thread(self, hold, what):
+        if self.takes:
+            with self.client.lock(self.takes):
+                pass
         with self.turn(hold, what) as is_over:
             while not is_over():
                 (time.sleep if hold.stopping else hold.stopping.wait)(0.05)

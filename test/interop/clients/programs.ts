@@ -79,6 +79,8 @@ export interface Options extends Partial<Record<'ttl' | 'margin' | 'wait' | 'per
 type Ending = 'return' | 'throw' | 'fatal';
 
 interface RecipeOptions extends Pick<Options, 'ttl' | 'margin' | 'owner'> {
+  /** A job's work first takes and releases this lock. */
+  readonly takes?: string;
   /** How the first turns end by themselves. Later ones last until `end`. */
   readonly endings?: readonly Ending[];
   /** What work does when it is asked to finish: it returns, or `stay`s until it is told to end. */

@@ -107,6 +107,8 @@ def owner_of(pid: int) -> str:
 class Claim:
     # An offer stays out of the status and the traces.
     is_offer = False
+    # It is for a run of the job with this name.
+    is_run = False
 
     def __init__(
         self,

@@ -91,7 +91,7 @@ class Report:
     def _end_wait(self, event: str, outcome: str, message: str, detail: object) -> None:
         if self._due.pop("wait", False):
             waited = monotonic() - self._since
-            level = INFO if waited >= SLOW_WAIT else DEBUG
+            level = INFO if waited >= SLOW_WAIT and not self._claim.is_offer else DEBUG
             self._log(level, event, message, waited, detail, outcome=outcome)
             self._end(outcome=outcome)
 

@@ -262,6 +262,7 @@ class Tenure:
         try:
             if self._moves or not self.is_open:
                 raise ClientClosedError()
+            self._refuse_lock_of_run()
             await self._acquire(leases)
             self.token, self._lease = self._contender.token, self._contender.lease
             self.granted_at = monotonic()
@@ -271,6 +272,16 @@ class Tenure:
         except Exception as error:
             self._failure = error
         self._waiter = None
+
+    def _refuse_lock_of_run(self) -> None:
+        """A job's work did not take that lock, so its author may not know that it is held."""
+        for hold in self.outer:
+            name, is_same_cluster = hold.claim.name, hold.settings.urls == self.settings.urls
+            if hold.claim.is_run and name in self.claim.names and is_same_cluster:
+                raise RefusedError(
+                    f"This run of the job {name!r} already holds that lock. "
+                    "Use the work's hold, or another name."
+                )
 
     async def _acquire(self, leases: Leases) -> None:
         was_full = False

@@ -47,6 +47,8 @@ export interface Claim {
   /** See `JOINT_OWNER`. */
   readonly jointOwner: string | undefined;
   readonly rider?: Rider | undefined;
+  /** It is for a run of the job with this name. */
+  readonly isRun?: boolean;
 }
 
 /**

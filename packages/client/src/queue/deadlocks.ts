@@ -3,6 +3,7 @@
 import { AsyncLocalStorage } from 'node:async_hooks';
 import { clock } from '../async/clock.ts';
 import type { Cleanup } from '../async/wait.ts';
+import { RefusedError } from '../errors.ts';
 import type { Claim } from './claim.ts';
 
 const CHECK_MS = 1000;
@@ -42,6 +43,19 @@ export class Scope {
 
   run<T>(work: () => T): T {
     return enclosing.run([...heldNow(enclosing.getStore()), this], work);
+  }
+}
+
+/** A job's work did not take that lock itself, so its author may not know that it is held. */
+export function refuseLockOfRun(cluster: string, { names }: Claim): void {
+  for (const scope of enclosing.getStore() ?? []) {
+    const name = scope.claim.names[0]!;
+    if (!scope.claim.isRun || scope.cluster !== cluster) continue;
+    if (!names.includes(name) || !scope.isHeld()) continue;
+    throw new RefusedError(
+      `This run of the job ${JSON.stringify(name)} already holds that lock. ` +
+        "Use the work's hold, or another name.",
+    );
   }
 }
 

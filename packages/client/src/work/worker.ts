@@ -99,7 +99,8 @@ export class Worker {
   }
 
   lock(name: string, signal: Signal, rider?: Rider): Promise<KeyHold> {
-    const claim = { ...this.claim, names: Object.freeze([name]), rider };
+    const isRun = this.#kind === 'Job';
+    const claim = { ...this.claim, names: Object.freeze([name]), rider, isRun };
     return this.persist(signal, () => this.client.hold(claim, signal, false));
   }
 

@@ -43,6 +43,11 @@ func recipe(id, clientID, how, name string, given object) {
 				job.Backoff = 1
 			}
 			err = client.Schedule(ctx, name, job, func(ctx context.Context, hold *lockstep.Hold, run lockstep.Run) error {
+				if inner := text("takes"); inner != "" {
+					if err := client.WithLock(ctx, inner, func(context.Context, *lockstep.Hold) error { return nil }); err != nil {
+						return err
+					}
+				}
 				return c.take(&turn{ctx: ctx, hold: hold, subject: run.Due.UnixMilli(), attempt: run.Attempt})
 			}, optionsOf(given)...)
 		} else {

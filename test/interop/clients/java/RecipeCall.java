@@ -42,7 +42,10 @@ class RecipeCall {
     var options = Scenarios.termsOf(given);
     if (given.has("owner")) options = options.withOwner(text("owner"));
     if (how.equals("schedule")) {
-      client.schedule(name, job(), options, (hold, run) -> take(hold, run.due().toEpochMilli(), run.attempt()));
+      client.schedule(name, job(), options, (hold, run) -> {
+        if (given.has("takes")) client.withLock(text("takes"), inner -> null);
+        take(hold, run.due().toEpochMilli(), run.attempt());
+      });
     } else {
       var group = GroupOptions.partitions(given.get("partitions").getAsInt()).withValue(text("value")).withThreads(Scenarios.threads);
       if (given.has("instance")) group = group.withInstance(text("instance"));

@@ -104,7 +104,7 @@ class Recipe(ABC):
     async def hold(self, name: str, stop: Latch, offer: str = "") -> AsyncIterator[BaseHold]:
         """`stop` ends the wait, or fires `hold.stopping`. A run's hold is the root of a trace."""
         claim = Claim([name], offer or self.claim.value, self.claim.ttl, self.claim.margin, None)
-        claim.is_offer, is_brief = bool(offer), self._kind == "job" and not offer
+        claim.is_offer, claim.is_run = bool(offer), self._kind == "job" and not offer
 
         def ask_to_stop(tenure: Tenure) -> None:
             tenure.ask_to_stop("closed" if self.client._engines.is_closed else "step-down")
@@ -112,7 +112,7 @@ class Recipe(ABC):
         async def take() -> BaseHold:
             listening.close()
             tenure = self.client._tenure(claim, self._caller())
-            tenure.entry = "enter" if is_brief else "acquire"
+            tenure.entry = "enter" if claim.is_run else "acquire"
             listening.enter_context(stop.calling(partial(ask_to_stop, tenure)))
             try:
                 return await self._take(tenure)

@@ -9,6 +9,7 @@ import { holdInEtcd, reportFailedReleases } from './etcd-hold.ts';
 import { watchOutage } from './etcd-outage.ts';
 import { type Claim, type Held, WaitOver } from './held.ts';
 import { explainJointRefusal } from './joint-refusal.ts';
+import { refuseLockOfRun } from './lock-of-run.ts';
 import { awaitTurn, holdInRedis } from './redis-hold.ts';
 import type { Target } from './target.ts';
 
@@ -30,6 +31,7 @@ export class Locker {
   }
 
   static async open(claim: Claim, target: Target): Promise<Locker> {
+    refuseLockOfRun(claim.name, target);
     if (target.port === 'redis') {
       // Nested commands inherit the name, so that `doctor` takes them for one worker.
       process.env.LOCKSTEP_WORKER ||= THIS_PROCESS;

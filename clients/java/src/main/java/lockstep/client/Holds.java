@@ -13,6 +13,9 @@ import java.util.concurrent.ConcurrentHashMap;
 
 /** Takes a client's holds, and knows what runs in the client, so that it can report and close that. */
 final class Holds {
+  /** The hold of the job whose work runs on this thread. */
+  static final ScopedValue<Hold> RUN = ScopedValue.newInstance();
+
   volatile boolean isClosing;
   private final Requests requests;
   private final Threads threads;
@@ -50,6 +53,7 @@ final class Holds {
   }
 
   Hold acquire(Claim claim) throws InterruptedException {
+    if (RUN.isBound()) refuseLockOf(RUN.get(), claim);
     var report = new Report(claim.isOffer() ? null : tracer, claim);
     var left = new CompletableFuture<Void>();
     var contender = new Contender(shared, claim);
@@ -78,6 +82,13 @@ final class Holds {
     if (isClosing) stop.run();
     hold.left.thenRun(() -> left.complete(null));
     return hold;
+  }
+
+  /** A job's work did not take that lock itself, so its author may not know that it is held. */
+  private void refuseLockOf(Hold run, Claim claim) {
+    var name = run.claim.title();
+    if (!claim.names().contains(name) || !unreleased.contains(run) || run.hasEnded()) return;
+    throw new RefusedException("This run of the job " + Report.quoted(name) + " already holds that lock. Use the work's hold, or another name.", false);
   }
 
   /** Closing the client runs {@code stop}, and waits for {@code end}. */

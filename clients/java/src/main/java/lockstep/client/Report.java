@@ -15,7 +15,7 @@ import org.slf4j.event.Level;
  * of the program's exceptions. Messages repeat the main facts, because many layouts omit key-value pairs.
  */
 final class Report {
-  /** A longer wait is logged at INFO. */
+  /** A longer wait is logged at INFO. An offer's is not, because a program may make thousands at its start. */
   private static final long SLOW_WAIT = Clock.SECOND;
   private static final Set<String> FAILURES = Set.of("lost", "failed", "release-failed");
 
@@ -91,7 +91,7 @@ final class Report {
   }
 
   private void endWait(String event, String message, String outcome) {
-    log(now() - since >= SLOW_WAIT ? Level.INFO : Level.DEBUG, event, message, outcome, null);
+    log(now() - since >= SLOW_WAIT && !claim.isOffer() ? Level.INFO : Level.DEBUG, event, message, outcome, null);
     end(outcome, null);
   }
 

@@ -53,7 +53,14 @@ final class ScheduledJob implements Threads.Task {
     hasBegun = true;
     long token = turn.hold().token();
     long running = report(given, "running", token, "lock", turn.hold().key());
-    if (running != 0) end(running, run, token, recipe.attempt(offer, turn, hold -> work.run(hold, run)));
+    if (running != 0) end(running, run, token, recipe.attempt(offer, turn, hold -> call(hold, run)));
+  }
+
+  private void call(Hold hold, JobRun run) throws Exception {
+    ScopedValue.where(Holds.RUN, hold).call(() -> {
+      work.run(hold, run);
+      return null;
+    });
   }
 
   private void end(long revision, JobRun run, long token, Ending ending) throws InterruptedException {
