@@ -27,6 +27,7 @@ import { warnOfRepeatedFlags } from './repeated-flags.ts';
 import { declareConfig, declareServe } from './serve.ts';
 import { commandsBelow, completeSharedFlags } from './shared-flags.ts';
 import { declareAuth, declareTenant } from './tenant.ts';
+import { refuseUndecodedWords } from './undecoded-words.ts';
 import { declareUpgrade } from './upgrade.ts';
 import { declareWork } from './work.ts';
 
@@ -60,5 +61,6 @@ export function createProgram(): Command {
   program.helpCommand('help [command]', 'Show help for a command.');
   completeSharedFlags(program);
   warnOfRepeatedFlags([program, ...commandsBelow(program)]);
+  refuseUndecodedWords(commandsBelow(program));
   return program;
 }
