@@ -72,6 +72,7 @@ describe.skipIf(OLD === undefined || HELD === FEATURE_LEVEL)('a held upgrade', (
       status: 409,
       error: `cannot raise the feature level to ${FEATURE_LEVEL}: n2 runs an older version, n3 runs an older version`,
     });
+    expect((await lockstep('status')).stdout).toContain('once n2, n3 are upgraded');
     await expectOneState();
   });
 

@@ -95,7 +95,8 @@ function levelLine(self: MemberStatus, members: ClusterStatus['members']): strin
   const line = `feature level ${self.featureLevel}`;
   if (newest <= self.featureLevel) return line;
   const older = members.filter((member) => member.featureLevel < newest).map(({ name }) => name);
-  const upgraded = `${older.join(', ') || 'the leader'} is upgraded`;
+  const verb = older.length > 1 ? 'are' : 'is';
+  const upgraded = `${older.join(', ') || 'the leader'} ${verb} upgraded`;
   if (self.levelHold === undefined) return `${line}; ${newest} follows once ${upgraded}`;
   const { level, members: holders } = self.levelHold;
   const held = `held at ${level} by --max-feature-level on ${holders.join(', ')}`;
