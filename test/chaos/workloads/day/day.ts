@@ -92,7 +92,8 @@ class Day {
     for (const strike of supervisor.strikes) await this.#disturb(strike);
     await this.#finish();
 
-    const failures = failuresOf(this.#findings, this.#slowMs);
+    // One slow moment would hide what a plan must find for most of its run.
+    const failures = failuresOf(this.#findings, supervisor.plan.finds ? [] : this.#slowMs);
     const excused = this.#findings.filter(({ isExcused }) => isExcused).length;
     const steps = this.#copies().reduce((sum, copy) => sum + copy.steps, 0);
     supervisor.log(
@@ -189,7 +190,7 @@ class Day {
       while (!(await caller.ask(acquire))) await pass(100);
       const holder = { client: `copy ${caller.id}`, door: protocolOf(program), key, shared };
       const end = this.#supervisor.holds.begin(holder);
-      await pass(holdsMs[copy.steps % holdsMs.length]!);
+      await pass(this.#random.pick(holdsMs));
       end();
       if (!(await caller.ask(`release ${key}`))) copy.saw('lost-hold', 'the release found no lock');
     });

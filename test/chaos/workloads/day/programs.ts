@@ -7,7 +7,7 @@ export interface Program extends Worker {
   readonly name?: string;
   /** The mean time between two steps of one copy. */
   readonly restMs: number;
-  /** A step takes a lock, and holds it for these times in turn. Otherwise the driver has `step`. */
+  /** A step takes a lock, and holds it for one of these times. Otherwise the driver has `step`. */
   readonly holdsMs?: readonly number[];
   /** Each copy has a key of its own, which ends with the copy's number. */
   readonly hasOwnKey?: true;
@@ -32,6 +32,8 @@ const heavy = (recipe: string): Recipe => ({ recipe, restMs: 20_000, isHeavy: tr
 /**
  * In this way of connecting, a copy's calls go to different nodes. The long hold spans the start of
  * a pause, so that the short one can be granted during the pause and released at the paused node.
+ * The lengths are drawn: a client takes the nodes in turn, so in a fixed order each length would
+ * always meet the same node, and each pause would find the copy at the same point.
  */
 const busy = (recipe: string, way: Way): Recipe => {
   return { name: 'busy-lock', recipe, restMs: 10, holdsMs: [300, 700, 50], hasOwnKey: true, way };
