@@ -3,6 +3,7 @@
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { useOneMember } from '../support/interop-cluster.ts';
 import { TOOLS } from '../support/tools.ts';
 import { testsWithFile } from './consul/servers.ts';
 import { expectPayloadsToGo } from './redis/payloads.ts';
@@ -13,6 +14,8 @@ import { type RedisTarget, startOurs, startReference } from './redis-targets.ts'
  * The same commands against the newest Redis and Valkey and against us. Where these have changed a
  * reply since Redis 7.0 ours may be that of 7.0; what 7.0 does not have they judge alone.
  */
+
+useOneMember();
 
 const SERVERS = [
   { name: 'redis-8.8.0', program: 'redis-server', lacks: ['delete-if-equal.txt'] },

@@ -1,5 +1,6 @@
 import { splitInline } from '../../../packages/adapter-redis/src/wire/inline.ts';
 import { encode, RawClient } from '../../../packages/adapter-redis/test/raw-client.ts';
+import { until } from '../../support/until.ts';
 import type { RedisTarget } from '../redis-targets.ts';
 
 /** Replies to commands sent all at once. */
@@ -39,7 +40,8 @@ export async function transcript(
     const [, verb, what = ''] = /^(gone|blocked) (\w+)$/.exec(line) ?? [];
     const watcher = await clientOf('watcher');
     if (verb === 'gone') {
-      while (!(await watcher.call('EXISTS', what)).startsWith(':0'));
+      const isGone = async () => (await watcher.call('EXISTS', what)).startsWith(':0');
+      await until(isGone, 120_000, () => line);
       continue;
     }
     if (verb === 'blocked') {
