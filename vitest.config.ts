@@ -1,4 +1,5 @@
 import { availableParallelism } from 'node:os';
+import { join } from 'node:path';
 import { defineConfig, type TestUserConfig } from 'vitest/config';
 import { failureReporter } from './scripts/nx/failures.js';
 import { fromBuild } from './test/support/from-build.ts';
@@ -59,13 +60,16 @@ const processes = (alone: number): TestUserConfig => ({
   maxWorkers: isPooled ? Math.min(3 * availableParallelism(), 8) : alone,
   sequence: { groupOrder: isPooled ? 1 : alone },
   globalSetup: ['test/support/command-setup.ts'],
-  setupFiles: ['test/support/processor-time.ts'],
+  setupFiles: ['test/support/processor-time.ts', 'test/support/compile-cache.ts'],
   // Far beyond what they take: a busy machine must not fail one.
   testTimeout: 900_000,
   hookTimeout: 900_000,
   expect: { poll: { timeout: 120_000 } },
-  // By itself etcdctl gives up after two seconds without a connection and five without an answer.
-  env: { ETCDCTL_API: '3', ETCDCTL_DIAL_TIMEOUT: '30s', ETCDCTL_COMMAND_TIMEOUT: '60s' },
+  env: {
+    // By itself etcdctl gives up after two seconds without a connection and five without an answer.
+    ...{ ETCDCTL_API: '3', ETCDCTL_DIAL_TIMEOUT: '30s', ETCDCTL_COMMAND_TIMEOUT: '60s' },
+    NODE_COMPILE_CACHE: join(import.meta.dirname, 'node_modules/.cache/test-code'),
+  },
 });
 
 /** A project's name, and its files in this mode. */
