@@ -130,7 +130,9 @@ it('shows jobs and groups, and reports those that nobody serves', async () => {
   await expect.poll(gauges, { interval: 250 }).toEqual(expect.arrayContaining(expected));
   const series = (await gauges()).filter((line) => line.startsWith('lockstep_job_failed{'));
   expect(series).toHaveLength(200);
-  const doctor = await output(['doctor']);
+  // The alarms follow the metrics at the next tick.
+  let doctor = '';
+  await expect.poll(async () => (doctor = await output(['doctor']))).toContain('[job-ahead]');
   expect(doctor).toMatch(/'a\/ahead' is recorded as done .*\n.*\n.*lockstep jobs reset a\/ahead/);
   expect(doctor).toMatch(/'a\/left' has not begun .*: no instance runs it. \[job-overdue\]/);
   expect(doctor).toMatch(/'a\/broken' gave up .*as planned'. \[job-failed\]/);
