@@ -578,6 +578,35 @@ describe("other programs' keys", () => {
     expect(hours()).toEqual([1, 2, 3]);
   });
 
+  it.each([false, true])(
+    "keeps apart such a library's run and an unfinished request (loses its hold: %s)",
+    (isLost) => {
+      const begun = { attempt: 1, failures: 0, owner: 'old', token: 1, startedAt: START };
+      world.put('report.job/record', {
+        ...{ schedule: `every ${HOUR} ms`, after: START, next: START + HOUR },
+        run: { ...begun, due: START, outcome: 'running' },
+        manualRun: {
+          ...{ ...begun, due: START - HOUR, failures: 1, outcome: 'retrying', isManual: true },
+          ...{ instance: 'gone', since: 1, attempts: 5 },
+        },
+      });
+      world.put('report/other', 'other', world.grant());
+      const instance = hanging('a');
+      world.delete('report/other');
+      world.settle();
+      if (isLost) world.delete('report/a');
+      world.settle();
+      instance.ending = 'succeeded';
+      instance.end('succeeded');
+      world.pass(MINUTE);
+      expect(hours()).toEqual([0, -1]);
+      expect(history().filter(({ outcome }) => outcome === 'succeeded')).toMatchObject([
+        { due: START },
+        { due: START - HOUR },
+      ]);
+    },
+  );
+
   it('goes by the last time that such a library has run', () => {
     world.put('report.job/record', {
       schedule: '0 0 * * 0-sun UTC',

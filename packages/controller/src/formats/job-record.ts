@@ -109,7 +109,8 @@ export function jobRecordOf(bytes: Uint8Array): JobRecord | undefined {
   if (typeof schedule !== 'string' || !isCount(after) || !isCount(next)) return undefined;
   if ((fields.run && !scheduled) || (fields.manualRun && !manual)) return undefined;
   // Only a library of 0.11.0 begins a scheduled run before a manual one is finished.
-  const isFirst = manual === undefined || scheduled?.outcome === 'running';
+  const isAhead = scheduled && (scheduled.outcome === 'running' || fields.manualWaits === true);
+  const isFirst = manual === undefined || isAhead;
   const [run, waiting] = isFirst ? [scheduled, manual] : [manual, scheduled];
   // A library of 0.11.0 changes `next`, and leaves the old reading. 0 delays no due time.
   const isStale = fields.reading !== undefined && (fields.readingOf ?? next) !== next;
@@ -123,5 +124,7 @@ export function jobRecordOf(bytes: Uint8Array): JobRecord | undefined {
 /** A library of 0.11.0 would set `after` back to a manual run's time, so that run is hidden. */
 export function jobRecordFields({ run, waiting, ...rest }: JobRecord): object {
   const [scheduled, manualRun] = run?.isManual ? [waiting, run] : [run, waiting];
-  return { ...rest, readingOf: rest.next, run: scheduled, manualRun };
+  // The report belongs to `run`, so the two must not change places when they are read.
+  const manualWaits = waiting?.isManual;
+  return { ...rest, readingOf: rest.next, run: scheduled, manualRun, manualWaits };
 }

@@ -115,6 +115,13 @@ export function giveRun(draft: Draft, schedule: Schedule, shunned: string | unde
   const busy = isBusy ? run!.instance : undefined;
   const idle = draft.available.filter(({ id }) => id !== busy);
   if (idle.length === 0) return;
+  // The run of a library of 0.11.0 has overtaken a request, which must not wait for a pause.
+  const { waiting } = draft.record;
+  if (run && waiting?.isManual && !isReadyAgain(draft, run)) {
+    draft.record = { ...draft.record, run: waiting, waiting: run };
+    withdraw(draft);
+    run = waiting;
+  }
   if (run && run.attempt - run.failures - run.stops >= LOSSES_MAX) {
     probe('run abandoned');
     finish(draft, run, 'abandoned');
