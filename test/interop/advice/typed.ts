@@ -43,6 +43,7 @@ export const TYPED = ({ at, port }: Terminal): string[] => [
   'lockstep jobs run report --from 2026-03-01T00:00:00Z --to 2026-03-02T00:00:00Z',
   'lockstep jobs stop report',
   'lockstep inspect report',
+  'lockstep del report.job/record',
   'lockstep groups orders',
   'lockstep drain web-1 --prefix pay/',
   'lockstep undrain web-1 --prefix pay/',
