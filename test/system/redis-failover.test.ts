@@ -27,6 +27,8 @@ async function open(port: number, ...commands: string[]): Promise<RawClient> {
   return client;
 }
 
+const untilCutOff = (client: RawClient) => poll(() => client.call('ROLE')).toContain('connect\r\n');
+
 /** The ports of a member's slot map, the master's first. */
 async function slotMap(member: Member): Promise<unknown[]> {
   const ranges = (await askOnce(faulty.clusterPort(member), 'CLUSTER', 'SLOTS')) as unknown[][][];
@@ -126,7 +128,11 @@ it('a leader that is cut off sends every kind of client away', async () => {
   const cache = await open(faulty.clusterPort(leader), 'HELLO 3', 'CLIENT TRACKING ON', 'GET job');
   const client = await open(faulty.clusterPort(leader));
   await faulty.inject('reset', leader);
-  await poll(() => client.call('PING')).toMatch(/^-MASTERDOWN/);
+  await untilCutOff(client);
+  // Redisson does not switch to a new master until each node of its map has answered.
+  expect(await client.call('PING')).toBe('+PONG\r\n');
+  const healthCheck = async () => (await open(leader.ports.redis)).call('PING');
+  await poll(healthCheck).toMatch(/^-MASTERDOWN/);
 
   const elsewhere = others.map((member) => faulty.clusterPort(member));
   const moved = new RegExp(`^-MOVED 12182 127.0.0.1:(${elsewhere.join('|')})`);
@@ -156,7 +162,7 @@ it.runIf(isLong).each([2500, 6000])(
     await faulty.inject('kill', dead);
     await setTimeout(gapMs);
     await faulty.inject('freeze', frozen);
-    await poll(() => client.call('PING')).toMatch(/^-MASTERDOWN/);
+    await untilCutOff(client);
     expect(await client.call('SET', 'foo', 'v')).toMatch(/^-CLUSTERDOWN/);
     const reply = client.call('SET', 'foo', 'v');
     await setTimeout(500);

@@ -28,7 +28,6 @@ const WITHOUT_MAJORITY: Differences = {
   'sentinel: SENTINEL MASTERS': ['0 of 1 up', '0 of 0 up'],
   'sentinel: SENTINEL REPLICAS mymaster': ['1 of 2 up', '0 of 0 up'],
   'sentinel: SENTINEL SENTINELS mymaster': ['0 of 2 up', '2 of 2 up'],
-  'cluster: PING': ['PONG', '-MASTERDOWN'],
   'cluster: CLUSTER NODES': ['myself', '-CLUSTERDOWN'],
 };
 

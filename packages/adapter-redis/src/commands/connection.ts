@@ -27,7 +27,10 @@ const NO_QUORUM = error('MASTERDOWN This member has no contact with a quorum.');
 function ping(session: ClientSession, argv: readonly ByteString[]): Reply {
   if (argv.length > 2) return wrongArity('ping');
   if (session.protocol === 2 && session.subscribed) return ['pong', argv[1] ?? ''];
-  return isCutOff(session.server, session.mode) ? NO_QUORUM : (argv[1] ?? PONG);
+  // A cut-off node of Redis Cluster answers too. Redisson pings each node of a new map until it
+  // does, and looks at no later map meanwhile, so one such node would keep it from the new master.
+  const fails = session.mode !== 'cluster' && isCutOff(session.server, session.mode);
+  return fails ? NO_QUORUM : (argv[1] ?? PONG);
 }
 
 /** Parses SELECT's argument, for connections and scripts. Throws if it is invalid. */
