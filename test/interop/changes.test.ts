@@ -1,3 +1,5 @@
+// @module-tag release
+
 // Settings that third-party clients break are traced and restored, after all members were killed.
 import { expect, it, onTestFinished } from 'vitest';
 import { connect } from '../../packages/client/src/index.ts';

@@ -1,3 +1,5 @@
+// @module-tag release
+
 // A member receives all protocols' data, so who may choose its address on a client port?
 import { once } from 'node:events';
 import { writeFileSync } from 'node:fs';

@@ -1,4 +1,4 @@
-// @module-tag change
+// @module-tag release
 
 // How large requests are received, and how they reach the log.
 import { promisify } from 'node:util';

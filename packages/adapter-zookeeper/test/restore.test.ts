@@ -1,4 +1,4 @@
-// @module-tag change
+// @module-tag release
 
 import { mkdtempSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';

@@ -1,3 +1,5 @@
+// @module-tag release
+
 import { describe, it } from 'vitest';
 import { testsWith } from '../../support/tools.ts';
 import { Operator } from './operator.ts';

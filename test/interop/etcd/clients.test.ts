@@ -1,3 +1,5 @@
+// @module-tag release
+
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
