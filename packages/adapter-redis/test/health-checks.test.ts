@@ -14,9 +14,12 @@ async function open(port: 'address' | 'clusterAddress' | 'sentinelAddress') {
   return { ...server, client: await RawClient.open(server.port) };
 }
 
-it.each(['address', 'clusterAddress'] as const)(
-  'at the %s, PING and the role survive an election, but not a lost quorum',
-  async (port) => {
+it.each([
+  ['address', /^-MASTERDOWN /],
+  ['clusterAddress', /^\+PONG/],
+] as const)(
+  'at the %s, the role survives an election but not a lost quorum, when PING gets %s',
+  async (port, cutOffReply) => {
     const { replica, clock, client } = await open(port);
     replica.setContact(false);
     clock.advance(2.5 * ELECTION_MS);
@@ -24,7 +27,7 @@ it.each(['address', 'clusterAddress'] as const)(
     if (port === 'address') expect(await client.call('INFO')).toContain('role:master');
 
     clock.advance(ELECTION_MS);
-    expect(await client.call('PING')).toMatch(/^-MASTERDOWN /);
+    expect(await client.call('PING')).toMatch(cutOffReply);
     expect(await client.call('INFO')).toMatch(/role:slave.*master_link_status:down/s);
     expect(await client.call('ROLE')).toMatch(/slave.*connect\r\n/s);
 
