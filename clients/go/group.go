@@ -62,7 +62,9 @@ type sharedWork struct {
 	tasks   map[int]*partitionTask
 	started sync.WaitGroup
 	// A partitionFailure for each task whose work has failed last.
-	failures   sync.Map
+	failures sync.Map
+	// A hang for each hold that has ended before its work.
+	hangs      sync.Map
 	reported   string
 	reportedAt time.Time
 }
@@ -79,6 +81,11 @@ type partitionFailure struct {
 	text  string
 	// It is zero unless the work is running again.
 	since time.Time
+}
+
+type hang struct {
+	partition int
+	from      time.Time
 }
 
 func (f partitionFailure) isOver() bool {
@@ -118,6 +125,11 @@ func (g *sharedWork) report(held offer, ask int) error {
 			counts[task.partition], fields["error"] = min(failure.count, 2), failure.text
 		}
 	}
+	for _, value := range g.hangs.Range {
+		if each := value.(hang); g.tasks[each.partition].wanted.Err() == nil && time.Now().After(each.from) {
+			counts[each.partition], fields["error"] = 2, "The work goes on, although its hold has ended"
+		}
+	}
 	if news := fmt.Sprint(held.id, " ", ask, counts); news != g.reported {
 		g.reported = "" // The commit may be applied without an answer.
 		text, _ := json.Marshal(fields)
@@ -127,6 +139,17 @@ func (g *sharedWork) report(held offer, ask int) error {
 		g.reported = news
 	}
 	return nil
+}
+
+// Work that outlasts its hold by a TTL keeps this instance from the partition, so it must move.
+// Call the result when the work has ended.
+func (g *sharedWork) watchForHang(t turn, partition int) context.CancelFunc {
+	working, end := context.WithCancel(context.Background())
+	context.AfterFunc(t.ctx, func() {
+		g.hangs.Store(t.Hold, hang{partition, time.Now().Add(g.claim.ttl)})
+		context.AfterFunc(working, func() { g.hangs.Delete(t.Hold) })
+	})
+	return end
 }
 
 func (g *sharedWork) run(task, before *partitionTask, held offer) {
@@ -143,6 +166,7 @@ func (g *sharedWork) run(task, before *partitionTask, held offer) {
 			if last.since = time.Now(); last.count > 0 {
 				g.failures.Store(task, last)
 			}
+			defer g.watchForHang(t, task.partition)()
 			outcome, failure = g.attempt(held, t, func() error { return g.work(t.ctx, t.Hold, task.partition) })
 			return nil
 		}); errors.Is(err, ErrRefused) {

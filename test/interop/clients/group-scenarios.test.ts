@@ -82,6 +82,23 @@ describe.each(LANGUAGES)('a group in $language', ({ command, has }) => {
     await expect.poll(failures).toEqual({ 1: 1 });
   });
 
+  it('reports work that outlasts its hold as failing, until it ends', async () => {
+    const first = await join({ partitions: 2, onStop: 'stay', ttl: 5000 }, { grace: 1 });
+    await settle([first], 2);
+    const second = await join({ partitions: 2 });
+    await expect.poll(() => heldBy(first)).toHaveLength(1);
+    const [kept] = await partitionsOf(first);
+    // One partition comes back to its old work, and the other has never left.
+    await second.close();
+    await remove(0, `${name}.partition/${kept}`);
+    const hanging = { failures: { 0: 2, 1: 2 }, error: expect.stringContaining('goes on') };
+    await expect.poll(reports).toMatchObject([hanging]);
+    await first.end('return', 0);
+    await first.end('return', 1);
+    await settle([first], 2);
+    await expect.poll(async () => (await reports())[0].failures).toEqual({});
+  });
+
   it('loses its partitions to another instance if its work always fails', async () => {
     const failing = await join({ partitions: 4, endings: Array(200).fill('throw') });
     await expect.poll(async () => (await failing.turns()).length).toBeGreaterThanOrEqual(4);

@@ -7,6 +7,7 @@ import { PAUSE_MS, type Worker } from './worker.ts';
 const INTERVAL_MS = 250;
 /** The cluster makes no use of a higher count, so work that keeps failing causes no reports. */
 const FAILURES_MAX = 2;
+const HANGS = 'The work goes on, although its hold has ended';
 
 export class GroupReport {
   readonly #send: () => Promise<void>;
@@ -46,6 +47,10 @@ export class GroupReport {
     this.#failures.set(partition, inARow);
     this.#error = messageOf(error).slice(0, ERROR_LENGTH_MAX);
     this.#queue();
+  }
+
+  hangs(partition: number): void {
+    this.failed(partition, FAILURES_MAX, HANGS);
   }
 
   forget(partition: number): void {

@@ -2,7 +2,7 @@
 import type { GroupOptions, PartitionWork } from '../api.ts';
 import { clock } from '../async/clock.ts';
 import { type Signal, Trigger } from '../async/trigger.ts';
-import { waitFor } from '../async/wait.ts';
+import { type Cleanup, onAbort, waitFor } from '../async/wait.ts';
 import type { KeyHold } from '../recipes/hold.ts';
 import { attempt, type Ending, onLoss, stepDownOn } from './attempt.ts';
 import { GroupReport } from './group-report.ts';
@@ -21,6 +21,24 @@ export async function share(
   const wanted = new Map<number, Trigger>();
   /** Also of partitions that are no longer wanted, until their work has ended. */
   const tasks = new Map<number, Promise<unknown>>();
+  const hanging = new Set<number>();
+  let newestReport: GroupReport | undefined;
+
+  /** Work that outlasts its hold by a TTL keeps this instance from the partition. */
+  function watchForHang(partition: number, hold: KeyHold): Cleanup {
+    let timer: ReturnType<typeof clock.setTimeout> | undefined;
+    const stopListening = onAbort(hold.signal, () => {
+      timer = clock.setTimeout(() => {
+        hanging.add(partition);
+        if (wanted.has(partition)) newestReport?.hangs(partition);
+      }, worker.claim.ttlMs);
+    });
+    return () => {
+      stopListening();
+      clock.clearTimeout(timer);
+      if (hanging.delete(partition)) newestReport?.forget(partition);
+    };
+  }
 
   async function serve(
     partition: number,
@@ -39,7 +57,9 @@ export async function share(
           const timer = failures > 0 ? clock.setTimeout(recover, STEADY_MS) : undefined;
           // The loss of the offer is logged once, for all its partitions.
           onLoss(hold, (why) => offer.signal.aborted || worker.warn('has lost a partition', why));
+          const stopWatching = watchForHang(partition, hold);
           const ending = await attempt(hold, offer, () => work(hold, partition));
+          stopWatching();
           clock.clearTimeout(timer);
           stopListening();
           await hold.release();
@@ -68,6 +88,7 @@ export async function share(
       stop.abort();
     }
     for (const partition of added) {
+      if (hanging.has(partition)) report.hangs(partition);
       const stop = new Trigger();
       const task: Promise<unknown> = Promise.resolve(tasks.get(partition))
         .then(() => serve(partition, stop, offer, report))
@@ -80,6 +101,7 @@ export async function share(
   await worker
     .run<{ partitions: number[]; ask: number }>(async ({ id, hold, orders }) => {
       const report = new GroupReport(worker, hold, id);
+      newestReport = report;
       try {
         for await (const { fields } of orders) {
           if (fields) report.answer(fields.ask);

@@ -1,7 +1,8 @@
 """Shared work. An order only says which partitions to ask for: their locks exclude."""
 
 import asyncio
-from contextlib import suppress
+from collections.abc import Iterator
+from contextlib import contextmanager, suppress
 from functools import partial
 from math import inf
 from typing import NamedTuple
@@ -26,6 +27,9 @@ class Streak(NamedTuple):
     until: float = inf
 
 
+HANGING = Streak(2, "The work goes on, although its hold has ended")
+
+
 class Group:
     def __init__(self, recipe: Recipe) -> None:
         self._recipe = recipe
@@ -34,6 +38,8 @@ class Group:
         # Also of partitions that are no longer wanted, whose work may still run.
         self._ends: dict[int, list[Latch]] = {}
         self._streaks: dict[int, Streak] = {}
+        # For each call of the work that has outlasted its hold: the partition, and when it hangs.
+        self._hangs: dict[Latch, tuple[int, float]] = {}
         self._reported: object = None
         self._report_at = 0.0
 
@@ -70,7 +76,9 @@ class Group:
 
     async def _report(self, offer: Offer, order: Order) -> None:
         """Sends a request only if the answer or the failures have changed."""
-        now, streaks = monotonic(), self._streaks.copy().items()
+        now = monotonic()
+        hanging = {n: HANGING for n, at in self._hangs.copy().values() if now >= at}
+        streaks = (self._streaks.copy() | hanging).items()
         failing = {n: each for n, each in streaks if n in self._stops and now < each.until}
         counts = {partition: min(each.length, 2) for partition, each in failing.items()}
         fields = {"answer": order.fields.get("ask"), "failures": counts}
@@ -100,13 +108,29 @@ class Group:
         except BaseException as error:  # `sys.exit` would end only this thread, in silence.
             recipe.fail(error)
 
+    @contextmanager
+    def _watching_for_hang(self, partition: int, signal: Latch) -> Iterator[None]:
+        """Work that outlasts its hold by a TTL keeps this instance from the partition."""
+        ended = Latch()
+
+        def note() -> None:
+            self._hangs[ended] = partition, monotonic() + self._recipe.claim.ttl
+            ended.listen(partial(self._hangs.pop, ended))
+
+        try:
+            with signal.calling(note):
+                yield
+        finally:
+            ended.set()
+
     async def _attempt(self, partition: int, offer: Offer, stop: Latch) -> None:
         recipe, streaks, streak = self._recipe, self._streaks, self._streaks.get(partition)
         try:
             async with recipe.hold(f"{recipe.claim.name}.partition/{partition}", stop) as hold:
                 if streak:
                     streaks[partition] = streak = streak._replace(until=monotonic() + HEALTHY_AFTER)
-                outcome, failure = await recipe.attempt(offer.tenure, hold, partition)
+                with self._watching_for_hang(partition, hold._tenure.signal):
+                    outcome, failure = await recipe.attempt(offer.tenure, hold, partition)
         except RefusedError as refusal:
             outcome, failure = "failed", refusal
         if streak and (outcome == "succeeded" or monotonic() >= streak.until):

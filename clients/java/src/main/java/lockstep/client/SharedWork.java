@@ -21,6 +21,9 @@ final class SharedWork implements Threads.Task {
   /** A partition's failures in a row. They are forgotten at {@code until}, if the work is running again. */
   private record Streak(int length, String error, long until) {}
 
+  /** Work that has outlasted its hold. From {@code at} on it counts as failing, so that the partition moves. */
+  private record Hang(int partition, long at) {}
+
   private static final long REPORT_EVERY = 250 * Clock.MILLISECOND;
   /** Work that has lasted this long no longer counts as failing. No pause before a restart is longer. */
   private static final long HEALTHY_AFTER = 30 * SECOND;
@@ -31,6 +34,7 @@ final class SharedWork implements Threads.Task {
   /** The newest task of each partition, also if it is no longer wanted. */
   private final Map<Integer, Task> tasks = new HashMap<>();
   private final Map<Task, Streak> streaks = new ConcurrentHashMap<>();
+  private final Map<Hold, Hang> hangs = new ConcurrentHashMap<>();
   private String reported;
   private long reportAt;
 
@@ -75,6 +79,11 @@ final class SharedWork implements Threads.Task {
       counts.addProperty(Integer.toString(task.partition), Math.min(streak.length(), 2));
       fields.addProperty("error", streak.error());
     });
+    for (var hang : hangs.values()) {
+      if (tasks.get(hang.partition()).unwanted.isFired() || now() < hang.at()) continue;
+      counts.addProperty(Integer.toString(hang.partition()), 2);
+      fields.addProperty("error", "The work goes on, although its hold has ended");
+    }
     var news = offer.id + " " + fields.get("answer") + counts;
     if (news.equals(reported)) return null;
     reported = null; // The commit may be applied without an answer.
@@ -109,12 +118,25 @@ final class SharedWork implements Threads.Task {
         try {
           recipe.withLock(unwanted, Claim.lock(recipe.name + ".partition/" + partition, recipe.options), turn -> {
             streaks.computeIfPresent(this, (_, last) -> new Streak(last.length(), last.error(), now() + HEALTHY_AFTER));
-            note(recipe.attempt(offer, turn, hold -> work.run(hold, partition)));
+            note(recipe.attempt(offer, turn, this::runWork));
           });
         } catch (RefusedException refusal) {
           note(new Ending("failed", refusal));
         }
         unwanted.sleep(streaks.get(this) instanceof Streak streak ? Math.min(SECOND << Math.min(streak.length() - 1, 5), HEALTHY_AFTER) : SECOND);
+      }
+    }
+
+    private void runWork(Hold hold) throws Exception {
+      var returned = new CompletableFuture<Void>();
+      hold.onSignal(() -> {
+        hangs.put(hold, new Hang(partition, now() + recipe.options.ttl));
+        returned.thenRun(() -> hangs.remove(hold));
+      });
+      try {
+        work.run(hold, partition);
+      } finally {
+        returned.complete(null);
       }
     }
 
