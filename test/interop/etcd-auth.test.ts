@@ -1,3 +1,5 @@
+// @module-tag release
+
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import {
   AuthTable,

@@ -1,3 +1,5 @@
+// @module-tag release
+
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { ETCD, type EtcdTarget, startOurs, startReference } from './etcd-targets.ts';
 

@@ -1,3 +1,5 @@
+// @module-tag release
+
 // An operator's commands against one real cluster. The last tests break it, so the order matters.
 
 import { once } from 'node:events';

@@ -1,4 +1,4 @@
-// @module-tag change
+// @module-tag release
 
 import {
   createReadStream,

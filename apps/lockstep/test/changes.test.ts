@@ -1,4 +1,4 @@
-// @module-tag change
+// @module-tag release
 
 // `lockstep track`, `changes`, `rollback` and `erase` at one member. Level 7 uses its journal.
 import { addTenant, removeTenant } from '@lockstep/tenants/testing';
