@@ -29,7 +29,7 @@ const OTHER_CHECKS: Record<string, readonly [port: string, lines: string[]]> = {
   metrics: ['metrics', ['option httpchk OPTIONS /readyz']],
   'etcd-health': ['etcd', ['option httpchk /health']],
   'redis-role': ['redis', tcpCheck('info replication', 'role:master')],
-  cluster: ['redis-cluster', ['option redis-check']],
+  cluster: ['redis-cluster', tcpCheck('CLUSTER INFO', 'cluster_state:ok')],
   sentinel: ['redis-sentinel', tcpCheck('SENTINEL CKQUORUM mymaster', '+OK')],
 };
 const MORE_PORTS = ['consul', 'metrics', 'redis-cluster', 'redis-sentinel'];
