@@ -1,3 +1,5 @@
+// @module-tag release
+
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { monotonicNs } from '../../tools/checker/src/index.ts';
 import { Cluster, type Member } from '../support/cluster.ts';

@@ -1,3 +1,5 @@
+// @module-tag release
+
 import { afterAll, beforeAll, describe, it } from 'vitest';
 import { Cluster, type Member } from '../support/cluster.ts';
 import { freePort } from '../support/ports.ts';

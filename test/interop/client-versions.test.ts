@@ -1,3 +1,5 @@
+// @module-tag release
+
 // @lockstep/client beside its last release, on this server, on the released one and on etcd.
 import { execFile } from 'node:child_process';
 import { join } from 'node:path';

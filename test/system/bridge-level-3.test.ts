@@ -1,3 +1,5 @@
+// @module-tag release
+
 // Level 3 is frozen: on a bridged lock, this build applies each entry exactly as 0.3.0 does.
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';

@@ -1,3 +1,5 @@
+// @module-tag release
+
 // A member that has lost its data must not form a second cluster, which would repeat tokens.
 import { execFile } from 'node:child_process';
 import * as fs from 'node:fs';

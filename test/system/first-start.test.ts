@@ -1,3 +1,5 @@
+// @module-tag release
+
 // A member that has no data yet must not answer from its empty state.
 import { execFileSync } from 'node:child_process';
 import { join } from 'node:path';

@@ -1,3 +1,5 @@
+// @module-tag release
+
 // After DNS rebinding, a web page reaches a loopback port under the page's own host name.
 import { once } from 'node:events';
 import { writeFileSync } from 'node:fs';

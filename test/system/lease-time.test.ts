@@ -1,3 +1,5 @@
+// @module-tag release
+
 // Promises about time and frames, checked as a client sees them.
 import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
 import { Cluster, type Member } from '../support/cluster.ts';

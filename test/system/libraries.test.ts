@@ -1,3 +1,4 @@
+// @module-tag release
 // @module-tag manual
 
 import { once } from 'node:events';

@@ -1,3 +1,5 @@
+// @module-tag release
+
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { BIN, Cluster } from '../support/cluster.ts';
 import { Etcd } from '../support/etcd.ts';

@@ -1,3 +1,5 @@
+// @module-tag release
+
 // A member and its clients in a network namespace of their own, where one address stops answering.
 import { execFile, spawnSync } from 'node:child_process';
 import { once } from 'node:events';

@@ -1,3 +1,4 @@
+// @module-tag release
 // @module-tag first
 
 // Installs the Python package outside the checkout, and runs its own tests on that copy.
