@@ -64,6 +64,7 @@ export class Supervisor implements Scene {
   readonly #running = new Map<Nodes, string>();
   readonly #startMs = performance.now();
   #clusters = 0;
+  #hasReturned = false;
 
   private constructor(name: string, plan: Plan, seed: number, directory: string) {
     mkdirSync(directory, { recursive: true });
@@ -87,6 +88,7 @@ export class Supervisor implements Scene {
     const supervisor = new Supervisor(name, plan, seed, directory);
     supervisor.log(`${name}, seed ${seed}, size ${plan.size}, on ${plan.server ?? 'lockstep'}`);
     const violations = await supervisor.#play();
+    supervisor.#hasReturned = true;
     if (plan.finds === undefined) return violations;
     const missed = plan.finds.filter((pattern) => !violations.some((line) => pattern.test(line)));
     return missed.map((pattern) => `the plan has not found ${pattern}`);
@@ -94,6 +96,8 @@ export class Supervisor implements Scene {
 
   /** Adds a line to the timeline, or to another log. */
   note(text: string, file = 'timeline'): void {
+    // A driver's last lines can come after the caller has removed the directory.
+    if (this.#hasReturned) return;
     appendFileSync(join(this.directory, `${file}.log`), `${new Date().toISOString()} ${text}\n`);
   }
 

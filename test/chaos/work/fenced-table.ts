@@ -25,6 +25,9 @@ const workMs = (kind: string, due: number): number =>
 export async function startFencedTable() {
   const database = (await postgresql.start(true, ''))!;
   const pool = new pg.Pool({ host: database.address, user: 'postgres' });
+  // `pool.end` does not wait for its connections, and a stopping server would send them an error.
+  const ends: Promise<void>[] = [];
+  pool.on('connect', (db) => ends.push(new Promise((resolve) => db.once('end', resolve))));
   await pool.query(
     'CREATE TABLE steps (id SERIAL, instance INT, resource TEXT, token FLOAT8, due FLOAT8, kind TEXT)',
   );
@@ -54,6 +57,7 @@ export async function startFencedTable() {
   onTestFinished(async () => {
     server.close().closeAllConnections();
     await pool.end();
+    await Promise.all(ends);
     await database.stop();
   });
   return {
