@@ -15,7 +15,7 @@ export interface ModeContext {
   readonly hasMixedTls?: boolean | undefined;
 }
 
-/** Whether health checks must fail. As in Redis, a Sentinel passes them without a quorum. */
+/** Whether the port shows that the quorum is lost. As in Redis, a Sentinel never does. */
 export const isCutOff = ({ quorum }: ModeContext, mode: PortMode): boolean =>
   mode !== 'sentinel' && quorum.isLost;
 
